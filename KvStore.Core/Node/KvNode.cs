@@ -375,6 +375,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             ClientReads = new WorkerPool(seams.Scheduler, "client-reads", ClientReadThreads),
             LargeReads = new WorkerPool(seams.Scheduler, "large-reads", threads: 1),
             Scans = new WorkerPool(seams.Scheduler, "scans", options.Shards),
+            LongScans = new WorkerPool(seams.Scheduler, "long-scans", options.Shards),
             LongWork = new WorkerPool(seams.Scheduler, "long-work", options.Shards),
             Changes = new WorkerPool(seams.Scheduler, "changes", threads: 1),
             LogReads = new WorkerPool(seams.Scheduler, "log-reads", threads: 1),
@@ -420,7 +421,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 
         _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);
-        _services.Own(Coordinator.Exports, _context.LogReads);
+        _services.Own(Coordinator.Exports, _context.LogReads, _context.LongScans);
     }
 
     private void FlushAll()

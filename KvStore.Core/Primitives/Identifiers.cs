@@ -41,11 +41,17 @@ public readonly record struct Term(ulong Value) : IComparable<Term>
 /// <summary>A position in one partition's log. The first entry has index 1. 0 means "before the log".</summary>
 public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
+    /// <summary>More entries than a partition gets between two forced recoveries. Each continues at a later multiple of this.</summary>
+    internal const ulong PerRecovery = 1UL << 40;
+
     public static readonly LogIndex Zero;
 
     public LogIndex Next => new(Value + 1);
 
     public LogIndex Previous => new(Value - 1);
+
+    /// <summary>The number of the last forced recovery before this entry, or 0.</summary>
+    internal ulong Recoveries => Value / PerRecovery;
 
     public int CompareTo(LogIndex other) => Value.CompareTo(other.Value);
 

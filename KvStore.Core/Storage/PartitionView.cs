@@ -25,6 +25,13 @@ public sealed class PartitionView : IDisposable
         return new RecordIterator(_records, _records.Scan(start, end, includeOverlay: false, nowMs: 0));
     }
 
+    /// <summary>Ends the previous scan of system records, and begins another. It shows tombstones.</summary>
+    internal RecordIterator ScanSystem(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        _system.EndScans();
+        return System.Scan(start, end, includeOverlay: false);
+    }
+
     public void Dispose()
     {
         System.Dispose();

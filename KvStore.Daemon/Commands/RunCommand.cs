@@ -87,6 +87,7 @@ internal static class RunCommand
         MaxGroupUncommittedBytes = config.MaxPartitionUncommittedBytes,
         MaxNodeUncommittedBytes = config.MaxUncommittedBytes,
         MoveRate = config.MoveRate,
+        EtcdHistoryMs = config.EtcdHistoryMs,
         ScrubIntervalMs = config.ScrubIntervalMs,
         ScrubRate = config.ScrubRate,
         SlowRequestMs = config.SlowRequestMs,

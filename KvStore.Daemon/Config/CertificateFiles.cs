@@ -27,6 +27,23 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
     /// <exception cref="ConfigException">The files cannot be used.</exception>
     public static string[] WarningsOf(KvdConfig config)
     {
+        if (config.TlsClientCaFile is not { } path) return OwnWarningsOf(config);
+        AuthoritiesIn(TextOf(Settings.TlsClientCaFile, path), path);
+        return config.Etcd is null ? ["tls.client_ca_file has no effect, because etcd.listen is not set", .. OwnWarningsOf(config)] : OwnWarningsOf(config);
+    }
+
+    /// <summary>Parses the text of <c>tls.client_ca_file</c>.</summary>
+    /// <exception cref="ConfigException">It cannot verify any client.</exception>
+    public static X509Certificate2Collection AuthoritiesIn(string text, string path)
+    {
+        var all = CertificatesIn(text, Settings.TlsClientCaFile, path);
+        return all.Any(certificate => certificate.SubjectName.RawData.AsSpan().SequenceEqual(certificate.IssuerName.RawData))
+            ? all
+            : throw Refuse(Settings.TlsClientCaFile, path, "it has no root certificate. Add that of the CA which has issued these");
+    }
+
+    private static string[] OwnWarningsOf(KvdConfig config)
+    {
         if (config is not { TlsCertFile: { } certificatePath, TlsKeyFile: { } keyPath }) return [];
         if (config is { Api: null, Etcd: null }) return ["tls.cert_file has no effect, because neither api.listen nor etcd.listen is set"];
         var files = Read(certificatePath, keyPath);
@@ -38,7 +55,7 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
     /// <exception cref="ConfigException">The files cannot be used for TLS 1.3.</exception>
     public (X509Certificate2 Certificate, X509Certificate2Collection Intermediates) Parse()
     {
-        var all = Certificates();
+        var all = CertificatesIn(CertificateText, Settings.TlsCertFile, CertificatePath);
         using var key = Key();
         var publicKey = new PublicKey(key).EncodedKeyValue.RawData;
         var own = all.FirstOrDefault(certificate => certificate.PublicKey.EncodedKeyValue.RawData.AsSpan().SequenceEqual(publicKey))
@@ -59,7 +76,8 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
         : certificate.NotBefore.ToUniversalTime() is var begin && begin > utcNow ? $"the TLS certificate {CertificatePath} is not valid before {begin:u}"
         : null;
 
-    private static string TextOf(Setting setting, string path)
+    /// <exception cref="ConfigException">The file cannot be read.</exception>
+    public static string TextOf(Setting setting, string path)
     {
         try
         {
@@ -90,21 +108,21 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
 
     private ConfigException BadKey(string reason) => Refuse(Settings.TlsKeyFile, KeyPath, reason);
 
-    private X509Certificate2Collection Certificates()
+    private static X509Certificate2Collection CertificatesIn(string text, Setting setting, string path)
     {
         var all = new X509Certificate2Collection();
         try
         {
-            all.ImportFromPem(CertificateText);
+            all.ImportFromPem(text);
         }
         catch (CryptographicException)
         {
-            throw BadCertificate("a certificate in it is corrupt");
+            throw Refuse(setting, path, "a certificate in it is corrupt");
         }
 
         // The parser skips a block that is cut off, and a chain without its intermediate fails only in the clients.
-        if (all.Count < CertificateText.AsSpan().Count(CertificateBegin)) throw BadCertificate("a certificate in it is cut off or corrupt");
-        return all.Count > 0 ? all : throw BadCertificate("it has no PEM certificate, which begins with the line -----BEGIN CERTIFICATE-----");
+        if (all.Count < text.AsSpan().Count(CertificateBegin)) throw Refuse(setting, path, "a certificate in it is cut off or corrupt");
+        return all.Count > 0 ? all : throw Refuse(setting, path, "it has no PEM certificate, which begins with the line -----BEGIN CERTIFICATE-----");
     }
 
     private AsymmetricAlgorithm Key()

@@ -82,6 +82,11 @@ public sealed record KvdConfig
 
     public string? TlsKeyFile { get; init; }
 
+    /// <summary>Absolute. Null if the etcd listener takes no client certificates.</summary>
+    internal string? TlsClientCaFile { get; init; }
+
+    internal long EtcdHistoryMs { get; init; }
+
     /// <summary>Whether clients may use TLS 1.2. Nodes always use TLS 1.3 with each other.</summary>
     public bool AllowsTls12 { get; init; }
 
@@ -155,6 +160,8 @@ public sealed record KvdConfig
             TlsNames = ConfigValues.CertificateNames(reader[Settings.TlsNames]),
             TlsCertFile = ConfigPath.OptionalFile(reader[Settings.TlsCertFile]),
             TlsKeyFile = ConfigPath.OptionalFile(reader[Settings.TlsKeyFile]),
+            TlsClientCaFile = ConfigPath.OptionalFile(reader[Settings.TlsClientCaFile]),
+            EtcdHistoryMs = ConfigValues.Milliseconds(reader[Settings.EtcdHistory], 10_000, LongestIntervalMs),
             AllowsTls12 = ConfigValues.OneOf(reader[Settings.TlsMinVersion], "1.2", "1.3") == "1.2",
             MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MaxMemTableBytes),
             BlockCacheBytes = ConfigValues.Bytes(reader[Settings.BlockCache], 1 << 20, 1L << 40),

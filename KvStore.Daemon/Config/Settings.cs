@@ -34,9 +34,12 @@ public static class Settings
 
     public static readonly Setting Etcd = new("etcd", "listen", "", "listen address for clients of etcd (default: off)", "--etcd");
 
+    internal static readonly Setting EtcdHistory = new("etcd", "history_retention", "1h");
+
     public static readonly Setting TlsNames = new("tls", "names", "");
     public static readonly Setting TlsCertFile = new("tls", "cert_file", "");
     public static readonly Setting TlsKeyFile = new("tls", "key_file", "");
+    internal static readonly Setting TlsClientCaFile = new("tls", "client_ca_file", "");
     public static readonly Setting TlsMinVersion = new("tls", "min_version", "1.2");
 
     public static readonly Setting MemTable = new("storage", "memtable", "64MiB");
@@ -64,8 +67,8 @@ public static class Settings
         Members, SecretFile, Partitions,
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         Api,
-        Etcd,
-        TlsNames, TlsCertFile, TlsKeyFile, TlsMinVersion,
+        Etcd, EtcdHistory,
+        TlsNames, TlsCertFile, TlsKeyFile, TlsClientCaFile, TlsMinVersion,
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,

@@ -18,12 +18,6 @@ internal static class ClusterMethods
 
     public static HttpResponse VersionPage { get; } = Json($$"""{"etcdserver":"{{Version}}","etcdcluster":"3.5.0"}""");
 
-    /// <param name="isSerializable">Asks only about this node, as a liveness probe does.</param>
-    public static async Task<HttpResponse> HealthPageAsync(EtcdBackend node, bool isSerializable) =>
-        (isSerializable ? node.Host.Cluster is not null : (await StatusAsync(node)).Leader != 0)
-            ? Json("""{"health":"true","reason":""}""")
-            : Json("""{"health":"false","reason":"RAFT NO LEADER"}""") with { Status = 503 };
-
     /// <summary>
     /// A caller without a token learns the leader, but nothing about the data or how often it changes.
     /// </summary>
@@ -41,7 +35,8 @@ internal static class ClusterMethods
         };
     }
 
-    private static async Task<StatusResponse> StatusAsync(EtcdBackend node)
+    /// <summary>Without a primary, the response has an error and no leader.</summary>
+    public static async Task<StatusResponse> StatusAsync(EtcdBackend node)
     {
         StatusResponse status;
         try

@@ -5,6 +5,7 @@ using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging;
@@ -15,6 +16,7 @@ namespace KvStore.Daemon.Etcd;
 /// <remarks>
 /// Authenticate returns NAME.MAC, where MAC is an HMAC of the secret's hash under the cluster's secret. So every node accepts it without any state, for as
 /// long as both secrets are valid. It is not the token's secret itself, because clients write it into their logs.
+/// A call without a session token acts as the token that the common name of its client certificate names.
 /// </remarks>
 internal sealed class EtcdAccess(IListenerHost host, ILogger log)
 {
@@ -34,11 +36,16 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
             return;
         }
 
-        var hash = string.IsNullOrEmpty(shown) || !IsSecured ? Login.NoSecret : HashOf(shown);
+        var certificate = string.IsNullOrEmpty(shown) && IsSecured ? connection.Certificate : null;
+        var hash = certificate is not null ? HashOf(certificate) : string.IsNullOrEmpty(shown) || !IsSecured ? Login.NoSecret : HashOf(shown);
         if (Login.OfHash(host, connection.Origin, hash, connection.IsPrivate, log, out var failure) is { } login)
             Take(exchange, login, shown);
         else if (!isPublic || failure == LoginFailure.PlainText)
-            throw Refusal(connection, failure, hash == Login.NoSecret ? EtcdException.Invalid("user name is empty") : InvalidToken);
+        {
+            var refusal = certificate is not null ? RefusalOf(certificate)
+                : hash == Login.NoSecret ? EtcdException.Invalid("user name is empty") : InvalidToken;
+            throw Refusal(connection, failure, refusal);
+        }
     }
 
     /// <summary>Returns the session token.</summary>
@@ -77,6 +84,19 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
 
     private static string MacOf(ReadOnlySpan<byte> clusterSecret, ReadOnlySpan<byte> hash) =>
         Base64Url.EncodeToString(HMACSHA256.HashData(clusterSecret, [.. "kvd etcd session"u8, .. hash]));
+
+    /// <summary>The name is repeated only if a CA has signed it, and it could be a token's.</summary>
+    private static EtcdException RefusalOf(ClientCertificate certificate) => new(
+        GrpcCode.Unauthenticated,
+        certificate.Problem is { } problem ? $"kvd: the client certificate is refused: {problem}"
+        : AccessToken.FaultOfName(certificate.Name) is not null ? "kvd: the common name of the client certificate cannot be the name of a token"
+        : $"kvd: the client certificate names the token {certificate.Name}, which is unknown, revoked or expired: see 'sudo kvctl token list'");
+
+    /// <summary>During a rotation this is the next secret, so that the connection outlives the old one and does not count as its user.</summary>
+    private byte[]? HashOf(ClientCertificate certificate) =>
+        certificate.Problem is null && host.Cluster?.Topology.Tokens?.FirstOrDefault(known => known.Name == certificate.Name) is { } token
+            ? (token.IsBeingReplaced ? token.NextHash : token.Hash).ToArray()
+            : null;
 
     /// <summary>Returns the hash of the secret for which Authenticate has issued a session token, or null.</summary>
     private byte[]? HashOf(string session)

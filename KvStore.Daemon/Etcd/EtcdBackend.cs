@@ -39,6 +39,9 @@ internal sealed class EtcdBackend : IDisposable
         _ = EnableAtStartAsync();
     }
 
+    /// <param name="rest">What a range leaves to later parts.</param>
+    public delegate ValueTask ResponseTaker(ReadOnlyMemory<byte> encoded, RangeRest? rest);
+
     public IListenerHost Host { get; }
 
     public EtcdAccess Access { get; }
@@ -58,15 +61,28 @@ internal sealed class EtcdBackend : IDisposable
     public ResponseHeader Header(long revision = 0, ulong term = 0) =>
         new() { ClusterId = IdOf(default), MemberId = IdOf(Host.Self), Revision = revision, RaftTerm = term };
 
+    /// <summary>Makes a call on a client's behalf, and returns its small response.</summary>
+    public async Task<T> CallAsync<T>(EtcdExchange exchange, EtcdCall call, MessageParser<T> parser)
+        where T : class, IMessage<T>
+    {
+        T? response = null;
+        await CallAsync(exchange, call, (encoded, _) =>
+        {
+            response = parser.ParseFrom(encoded.Span);
+            return default;
+        });
+        return response!;
+    }
+
     /// <summary>Checks and authorizes a client's call, and runs it at the primary.</summary>
     /// <param name="take">Gets the encoded response, whose memory is reserved until it returns.</param>
-    public async Task CallAsync(EtcdExchange exchange, EtcdCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    public async Task CallAsync(EtcdExchange exchange, EtcdCall call, ResponseTaker take)
     {
         var check = EtcdValidation.Of(call);
         if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
         Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
-        var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;
+        var timeout = exchange.Timeout < s_timeout && !exchange.IsCleaningUp ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);
         var parsedBytes = Math.Max(0, (check.Operations * OperationBytes) - (EtcdConnection.StreamBytes / 4));
         if (parsedBytes > 0 && !exchange.Reservation.TryAdd(parsedBytes)) throw EtcdException.TooManyRequests;
@@ -77,7 +93,7 @@ internal sealed class EtcdBackend : IDisposable
         }
         catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
         {
-            throw new EtcdException(GrpcCode.DeadlineExceeded, "context deadline exceeded");
+            throw EtcdException.DeadlineExceeded;
         }
         finally
         {
@@ -96,22 +112,29 @@ internal sealed class EtcdBackend : IDisposable
         return status;
     }
 
-    /// <summary>Reads history. The caller has authorized that.</summary>
-    /// <param name="exchange">It keeps the memory of the reply, which <paramref name="reserved"/> receives.</param>
+    /// <summary>Reads history, and joins the parts of a large revision. The caller has authorized that.</summary>
+    /// <param name="exchange">It keeps the memory of each reply, which <paramref name="reserved"/> receives.</param>
     public async Task<HistoryReply> HistoryAsync(EtcdExchange? exchange, HistoryRequest request, Action<int>? reserved = null)
     {
-        var deadlineNs = DeadlineOf(WatchHub.LeaderTimeout + TimeSpan.FromMilliseconds(request.WaitMs));
-        if (!_isEnabled) await EnableAsync(deadlineNs);
-        var pending = new BackendRequest(exchange);
-        using (var body = new FrameBuffer())
+        var takesParts = request.Revision > 0 && Host.Cluster?.Topology.Level.Number >= FeatureLevel.Retention;
+        var earlier = new List<HistoryChange>();
+        for (ushort part = 0; ; part++)
         {
-            request.Encode(body);
-            Submit(pending, exchange, FrameType.History, body.Written, deadlineNs);
-        }
+            var deadlineNs = DeadlineOf(WatchHub.LeaderTimeout + TimeSpan.FromMilliseconds(request.WaitMs));
+            if (!_isEnabled) await EnableAsync(deadlineNs);
+            var pending = new BackendRequest(exchange);
+            using (var body = new FrameBuffer())
+            {
+                (takesParts ? request with { Part = part } : request).Encode(body);
+                Submit(pending, exchange, FrameType.History, body.Written, deadlineNs);
+            }
 
-        var answer = await pending.Task;
-        reserved?.Invoke(pending.ReservedBytes);
-        return WatchResponses.AsEvents(HistoryReply.Decode(answer));
+            var page = HistoryReply.Decode(await pending.Task);
+            reserved?.Invoke(pending.ReservedBytes);
+            if (page.Next != request.Revision || page.Next > page.Current || page.Oldest != 0)
+                return WatchResponses.AsEvents(part == 0 || page.Oldest != 0 ? page : page with { Changes = [.. earlier, .. page.Changes] });
+            earlier.AddRange(page.Changes);
+        }
     }
 
     public void Dispose() => _enabling.Dispose();
@@ -119,7 +142,7 @@ internal sealed class EtcdBackend : IDisposable
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
 
     /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
-    private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         for (var isRepeat = false; ; isRepeat = true)
         {
@@ -128,7 +151,7 @@ internal sealed class EtcdBackend : IDisposable
             {
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
-                await take(CallReply.Decode(await Submit(pending, exchange, call)));
+                await take(CallReply.Decode(await Submit(pending, exchange, call), out var rest), rest);
                 return true;
             }
             catch (EtcdException failure) when (!isRepeat && failure.Kind == EtcdFailure.HistoryIsOff)
@@ -150,7 +173,7 @@ internal sealed class EtcdBackend : IDisposable
     /// Repeats a call that was refused for overload, because etcd's clients do not. The calls of a connection take turns, and leave the last quarter of their
     /// time for the answer.
     /// </summary>
-    private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         var bytes = call.Message.CalculateSize();
         if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -13,7 +14,13 @@ internal sealed class EtcdConnection : ClientConnection
     private int _calls;
 
     public EtcdConnection(AcceptedConnection accepted)
-        : base(accepted) => Http.Features.Set(this);
+        : base(accepted)
+    {
+        Http.Features.Set(this);
+        Certificate = accepted.Certificate;
+    }
+
+    public ClientCertificate? Certificate { get; }
 
     public override int Pending => Volatile.Read(ref _calls);
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Etcd;
 
-/// <summary>Answers each request of the etcd listener: gRPC, the JSON gateway, and the pages /version and /health.</summary>
+/// <summary>Answers each request of the etcd listener: gRPC, the JSON gateway, and the pages for version and health.</summary>
 /// <remarks>
 /// The listener is an adapter. It decodes a call, authorizes it (<see cref="EtcdAccess"/>), and hands it to the node, which routes it to the primary of etcd's
 /// keys. etcd's rules run there, on every node alike. Only watches have state here (<see cref="Watching.WatchHub"/>).
@@ -81,7 +81,8 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         var response = http.Path switch
         {
             "/version" => ClusterMethods.VersionPage,
-            "/health" => await ClusterMethods.HealthPageAsync(node, isSerializable: $"&{http.Query}&".Contains("&serializable=true&")),
+            "/health" => await HealthMethods.HealthAsync(node, $"{http.Query}"),
+            _ when HealthMethods.ChecksOf(http.Path) is { } checks => await HealthMethods.ProbeAsync(node, checks, $"{http.Query}"),
             "/metrics" => HttpResponse.Text(404, "the metrics of kvd are on network.http and api.listen\n"),
             _ when isMethod => HttpResponse.Text(405, "Method Not Allowed\n") with { Headers = [("Allow", "POST")] },
             _ => HttpResponse.Text(404, "Not Found\n"),

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Daemon.Etcd.Concurrency;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Etcd.Watching;
 using KvStore.Protocol.Wire;
@@ -10,13 +11,21 @@ namespace KvStore.Daemon.Etcd;
 
 /// <summary>One method of etcd's API.</summary>
 /// <param name="Name">The path of gRPC, behind the package.</param>
-/// <param name="Path">The path of the gateway, behind /v3/.</param>
+/// <param name="Path">The path of the gateway, behind /v3/. Empty if the gateway lacks the method.</param>
 internal sealed record EtcdMethod(string Name, string Path, Func<EtcdBackend, EtcdExchange, Task> Serve)
 {
     /// <summary>Whether it needs no token.</summary>
     public bool IsPublic { get; init; }
 
     public bool IsStream { get; init; }
+
+    public string GrpcPath => Name.Split('/')[0] switch
+    {
+        "Lock" => $"/v3lockpb.{Name}",
+        "Election" => $"/v3electionpb.{Name}",
+        "Health" => $"/grpc.health.v1.{Name}",
+        _ => $"/etcdserverpb.{Name}",
+    };
 }
 
 /// <summary>The table of methods, which serves gRPC and the gateway.</summary>
@@ -24,18 +33,29 @@ internal static class EtcdMethods
 {
     private static readonly EtcdMethod[] s_all =
     [
-        Call<RangeRequest>("KV/Range", "kv/range", RangeResponse.Parser, request => new() { Range = request }),
+        new("KV/Range", "kv/range", RangeMethod.ServeAsync),
         Call<PutRequest>("KV/Put", "kv/put", PutResponse.Parser, request => new() { Put = request }),
         Call<DeleteRangeRequest>("KV/DeleteRange", "kv/deleterange", DeleteRangeResponse.Parser, request => new() { DeleteRange = request }),
         Call<TxnRequest>("KV/Txn", "kv/txn", TxnResponse.Parser, request => new() { Txn = request }),
         Call<CompactionRequest>("KV/Compact", "kv/compaction", EmptyResponse.Parser, request => new() { Compact = request }),
         new("Watch/Watch", "watch", WatchStream.ServeAsync) { IsStream = true },
-        Call<LeaseGrantRequest>("Lease/LeaseGrant", "lease/grant", LeaseResponse.Parser, request => new() { LeaseGrant = WithId(request) }),
+        Call<LeaseGrantRequest>("Lease/LeaseGrant", "lease/grant", LeaseResponse.Parser, Grant),
         Call<LeaseId>("Lease/LeaseRevoke", "lease/revoke", EmptyResponse.Parser, request => new() { LeaseRevoke = request }),
         new("Lease/LeaseKeepAlive", "lease/keepalive", KeepAliveStream.ServeAsync) { IsStream = true },
         Call<LeaseTimeToLiveRequest>(
             "Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveResponse.Parser, request => new() { LeaseTimeToLive = request }),
         Call<EmptyRequest>("Lease/LeaseLeases", "lease/leases", LeaseLeasesResponse.Parser, request => new() { LeaseLeases = request }),
+
+        Recipe<LockRequest>("Lock/Lock", "lock/lock", ConcurrencyMethods.LockAsync),
+        Recipe<UnlockRequest>("Lock/Unlock", "lock/unlock", ConcurrencyMethods.UnlockAsync),
+        Recipe<CampaignRequest>("Election/Campaign", "election/campaign", ConcurrencyMethods.CampaignAsync),
+        Recipe<LeaderUpdate>("Election/Proclaim", "election/proclaim", ConcurrencyMethods.ProclaimAsync),
+        Local<LeaderRequest>("Election/Leader", "election/leader", ConcurrencyMethods.LeaderAsync),
+        new("Election/Observe", "election/observe", ConcurrencyMethods.ObserveAsync) { IsStream = true },
+        Recipe<LeaderUpdate>("Election/Resign", "election/resign", ConcurrencyMethods.ResignAsync),
+
+        Local<HealthCheckRequest>("Health/Check", "", (node, _, request) => HealthMethods.CheckAsync(node, request)) with { IsPublic = true },
+        new("Health/Watch", "", HealthMethods.WatchAsync) { IsStream = true },
 
         // Patroni asks for the members before it authenticates.
         Local<EmptyRequest>("Cluster/MemberList", "cluster/member/list", (node, exchange, _) =>
@@ -57,12 +77,10 @@ internal static class EtcdMethods
         ("Maintenance/Snapshot", "maintenance/snapshot", "back up with 'sudo kvctl snapshot save'"),
         ("Maintenance/Hash", "maintenance/hash", "compare the replicas with 'sudo kvctl repair'"),
         ("Maintenance/MoveLeader", "maintenance/transfer-leadership", "move primaries with 'sudo kvctl node drain'"),
-        ("Lock/", "lock/", "the Lock service is left out: use a client's own lock, which needs only KV, Watch and Lease, or 'kvctl lock'"),
-        ("Election/", "election/", "the Election service is left out: use a client's own election, which needs only KV, Watch and Lease"),
     ];
 
     private static readonly Dictionary<string, EtcdMethod> s_byPath = new([.. s_all.SelectMany(
-        method => (string[])[$"/etcdserverpb.{method.Name}", .. GatewayPathsOf(method.Path)], (method, path) => KeyValuePair.Create(path, method))]);
+        method => (string[])[method.GrpcPath, .. GatewayPathsOf(method.Path)], (method, path) => KeyValuePair.Create(path, method))]);
 
     public static IReadOnlyList<EtcdMethod> All => s_all;
 
@@ -79,20 +97,38 @@ internal static class EtcdMethods
         return new EtcdException(GrpcCode.Unimplemented, $"kvd: {advice ?? "there is no such method"}");
     }
 
-    private static string[] GatewayPathsOf(string path) => path is "lease/revoke" or "lease/timetolive" or "lease/leases"
-        ? [$"/v3/{path}", $"/v3beta/{path}", $"/v3/kv/{path}", $"/v3beta/kv/{path}"]
-        : [$"/v3/{path}", $"/v3beta/{path}"];
-
-    private static LeaseGrantRequest WithId(LeaseGrantRequest request)
+    /// <summary>Returns the call for a grant. The listener draws a missing id, so that a repeat of the call has the same one.</summary>
+    public static EtcdCall Grant(LeaseGrantRequest request)
     {
         while (request.ID == 0) request.ID = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue;
-        return request;
+        return new EtcdCall { LeaseGrant = request };
     }
+
+    private static string[] GatewayPathsOf(string path) => path switch
+    {
+        "" => [],
+        "lease/revoke" or "lease/timetolive" or "lease/leases" => [$"/v3/{path}", $"/v3beta/{path}", $"/v3/kv/{path}", $"/v3beta/kv/{path}"],
+        _ => [$"/v3/{path}", $"/v3beta/{path}"],
+    };
 
     /// <summary>A method that the primary answers.</summary>
     private static EtcdMethod Call<T>(string name, string path, MessageParser response, Func<T, EtcdCall> wrap)
         where T : class, IMessage<T>, new() => new(name, path, async (node, exchange) =>
-            await node.CallAsync(exchange, wrap(await exchange.ReadAsync<T>() ?? new T()), encoded => exchange.WriteAsync(encoded, response)));
+            await node.CallAsync(exchange, wrap(await exchange.ReadAsync<T>() ?? new T()), (encoded, _) => exchange.WriteAsync(encoded, response)));
+
+    /// <summary>A method of Lock or Election. etcd reports what its inner calls refuse with the code Unknown.</summary>
+    private static EtcdMethod Recipe<T>(string name, string path, Func<EtcdBackend, EtcdExchange, T, ValueTask<IMessage>> answer)
+        where T : class, IMessage<T>, new() => Local<T>(name, path, async (node, exchange, request) =>
+        {
+            try
+            {
+                return await answer(node, exchange, request);
+            }
+            catch (EtcdException refusal) when (refusal.Code is GrpcCode.NotFound or GrpcCode.InvalidArgument)
+            {
+                throw new EtcdException(GrpcCode.Unknown, refusal.Message);
+            }
+        });
 
     /// <summary>A method that this node answers.</summary>
     private static EtcdMethod Local<T>(string name, string path, Func<EtcdBackend, EtcdExchange, T, ValueTask<IMessage>> answer)

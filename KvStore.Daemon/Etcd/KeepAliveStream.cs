@@ -16,7 +16,7 @@ internal static class KeepAliveStream
     public static async Task ServeAsync(EtcdBackend node, EtcdExchange exchange)
     {
         using var end = exchange.LinkEnd();
-        var renewals = Channel.CreateBounded<Task<byte[]>>(MaxInFlight);
+        var renewals = Channel.CreateBounded<Task<LeaseResponse>>(MaxInFlight);
         var started = new Queue<Task>();
         var reading = ReadAsync();
         var probing = exchange.RequiresLeader ? EndWithoutLeaderAsync() : Task.CompletedTask;
@@ -27,7 +27,7 @@ internal static class KeepAliveStream
                 while (renewals.Reader.TryRead(out var renewal))
                 {
                     if (!renewal.IsCompleted) await exchange.FlushAsync();
-                    await exchange.WriteAsync(await renewal, LeaseResponse.Parser);
+                    await exchange.WriteAsync(await renewal);
                 }
 
                 await exchange.FlushAsync();
@@ -54,7 +54,7 @@ internal static class KeepAliveStream
                 while (await renewals.Writer.WaitToWriteAsync(end.Token) && await exchange.ReadAsync<LeaseId>(end.Token) is { } request)
                 {
                     while (started.TryPeek(out var oldest) && oldest.IsCompleted) _ = started.Dequeue();
-                    var renewal = RenewAsync(node, exchange, request);
+                    var renewal = node.CallAsync(exchange, new EtcdCall { LeaseKeepAlive = request }, LeaseResponse.Parser);
                     started.Enqueue(renewal);
                     renewals.Writer.TryWrite(renewal);
                 }
@@ -66,16 +66,5 @@ internal static class KeepAliveStream
                 renewals.Writer.TryComplete(failure);
             }
         }
-    }
-
-    private static async Task<byte[]> RenewAsync(EtcdBackend node, EtcdExchange exchange, LeaseId request)
-    {
-        byte[] response = [];
-        await node.CallAsync(exchange, new EtcdCall { LeaseKeepAlive = request }, encoded =>
-        {
-            response = encoded.ToArray();
-            return default;
-        });
-        return response;
     }
 }

@@ -45,7 +45,10 @@ internal sealed class HttpListeners : IDisposable
                 var handler = new EtcdHandler(_etcd, new AnonymousAccess(host, hosts, config.EtcdMayBeOpen), log);
                 Listen(
                     Settings.Etcd, etcd, config.EtcdOn!,
-                    new HttpService(EtcdConnection.Limit, accepted => new EtcdConnection(accepted), handler.RespondAsync, HasHttp2: true));
+                    new HttpService(EtcdConnection.Limit, accepted => new EtcdConnection(accepted), handler.RespondAsync, HasHttp2: true)
+                    {
+                        Clients = _certificates.Clients,
+                    });
             }
         }
         catch

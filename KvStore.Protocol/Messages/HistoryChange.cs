@@ -23,6 +23,12 @@ public sealed record HistoryRecord(WireRevision Revision, long CreateRevision, l
         WireRevision.Read(ref reader), (long)reader.ReadUInt64(), (long)reader.ReadUInt64(), (long)reader.ReadUInt64(), reader.ReadUInt64(),
         reader.ReadBool() ? reader.ReadBytes32().ToArray() : null);
 
+    internal static void Skip(ref WireReader reader)
+    {
+        reader.ReadBytes(WireRevision.Size + (4 * sizeof(ulong)));
+        if (reader.ReadBool()) reader.ReadBytes32();
+    }
+
     internal void Encode(ref WireWriter writer)
     {
         Revision.Write(ref writer);
@@ -48,13 +54,26 @@ public sealed record HistoryChange(byte[] Key, HistoryRecord Record, HistoryReco
 
     /// <summary>Reads changes up to the end of the input.</summary>
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    public static List<HistoryChange> DecodeAll(ref WireReader reader)
+    public static List<HistoryChange> DecodeAll(ref WireReader reader) => DecodeWithin(ref reader, null);
+
+    /// <summary>As <see cref="DecodeAll"/>, but it skips the changes outside a range.</summary>
+    internal static List<HistoryChange> DecodeWithin(ref WireReader reader, KeyRange? keys)
     {
         var changes = new List<HistoryChange>();
         while (reader.Remaining > 0)
         {
-            var (key, flags) = (reader.ReadBytes16().ToArray(), reader.ReadFlags(known: 3));
-            changes.Add(new HistoryChange(key, HistoryRecord.Decode(ref reader), (flags & 1) != 0 ? HistoryRecord.Decode(ref reader) : null, (flags & 2) != 0));
+            var key = reader.ReadBytes16();
+            var flags = reader.ReadFlags(known: 3);
+            var hasPrevious = (flags & 1) != 0;
+            if (keys?.Contains(key) == false)
+            {
+                HistoryRecord.Skip(ref reader);
+                if (hasPrevious) HistoryRecord.Skip(ref reader);
+                continue;
+            }
+
+            var record = HistoryRecord.Decode(ref reader);
+            changes.Add(new HistoryChange(key.ToArray(), record, hasPrevious ? HistoryRecord.Decode(ref reader) : null, (flags & 2) != 0));
         }
 
         return changes;

@@ -20,7 +20,7 @@ public sealed record HistoryReply(long Current, long Compacted, ulong Term)
     /// <summary>0, unless the history no longer reaches back to the request. It is then the oldest revision that a request may name.</summary>
     public long Oldest { get; init; }
 
-    /// <summary>In the order of the log. A reply never splits a revision.</summary>
+    /// <summary>In the order of the log. A reply splits a revision only if the request allows that.</summary>
     public IReadOnlyList<HistoryChange> Changes { get; init; } = [];
 
     public void Encode(IBufferWriter<byte> output)

@@ -40,6 +40,15 @@ public readonly ref partial struct WriteOperationView
 {
     internal const int HeadBytes = 10;
 
+    /// <summary>
+    /// Deletes the etcd keys from the key up to and including the value. Only the log has it, at
+    /// <see cref="FeatureLevel.Retention"/>, so its number lies far from those of clients.
+    /// </summary>
+    internal const WriteKind DeleteRange = (WriteKind)128;
+
+    /// <summary>etcd's limit. Only a lease of the etcd listener may exceed <see cref="Limits.LongestLeaseMs"/>.</summary>
+    internal const long LongestEtcdLeaseMs = 9_000_000_000_000;
+
     /// <summary>This limit ensures that the current time plus the longest time to live fits into a timestamp.</summary>
     private const ulong MaxTtlMs = (ulong)long.MaxValue >> 16;
 
@@ -83,12 +92,15 @@ public readonly ref partial struct WriteOperationView
         _ when (Flags & OperationFlags.Lease) != 0 && Lease == 0 => "0 is not the id of a lease",
         WriteKind.Put => null,
         WriteKind.Add => Value.Length == sizeof(long) && Lease == 0 ? null : "an add has an amount of 8 bytes, and no lease",
+        DeleteRange => Flags == OperationFlags.None && EtcdKeys.Contains(Key) && EtcdKeys.Contains(Value) && Key.SequenceCompareTo(Value) <= 0
+            ? null
+            : "a range has two ordered etcd keys, and no flag",
         _ when !IsOnLease && (Value.Length > 0 || ExpiryMs != 0) => "only a put has a value or a time to live",
         WriteKind.Delete or WriteKind.Check => Lease == 0 ? null : "only a put attaches a key to a lease",
         _ when Flags != OperationFlags.Lease => "a grant, renewal or revocation has the id of its lease, and no other flag",
         _ when Kind != WriteKind.Revoke && ConditionKind != ConditionKind.None => "a grant or renewal has no condition: add a check to the batch",
         WriteKind.Grant => Value.Length - sizeof(long) is >= 0 and <= AccessToken.MostNameBytes
-            && Number is >= Limits.ShortestLeaseMs and <= Limits.LongestLeaseMs
+            && Number is >= Limits.ShortestLeaseMs and <= LongestEtcdLeaseMs
             ? null
             : Limits.LeaseTtlRule,
         _ => Value.IsEmpty ? null : "a renewal or revocation has no value",
@@ -168,7 +180,8 @@ public readonly ref partial struct WriteOperationView
         writer.Bytes(value);
     }
 
-    private static bool IsKnownKind(WriteKind kind) => kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew);
+    private static bool IsKnownKind(WriteKind kind) =>
+        kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew) or DeleteRange;
 
     private static bool IsKnownFlags(OperationFlags flags) => (flags & ~OperationFlags.ReturnsPrevious)
         is OperationFlags.None or OperationFlags.Expiry or (OperationFlags.Expiry | OperationFlags.PointInTime) or OperationFlags.Lease;

@@ -114,8 +114,10 @@ public readonly ref partial struct WriteRequestView
         if (RequestFault.OfKey(operation.Key) is { } fault) return fault;
         if (operation.Value.Length > Limits.ValueBytes)
             return RequestFault.TooLarge($"a value of {operation.Value.Length} bytes is longer than {Limits.ValueBytes}");
+        if (operation.Kind == WriteOperationView.DeleteRange) return RequestFault.Invalid($"operation {(byte)operation.Kind} is not for clients");
         if (operation.Fault is { } contradiction) return RequestFault.Invalid(contradiction);
-        if (operation.Kind == WriteKind.Grant && !operation.Owner.IsEmpty) return RequestFault.Invalid(Limits.LeaseTtlRule);
+        if (operation.Kind == WriteKind.Grant && (!operation.Owner.IsEmpty || operation.Number > Limits.LongestLeaseMs))
+            return RequestFault.Invalid(Limits.LeaseTtlRule);
         if (operation.ReadsState && Mode != WriteMode.Strong) return RequestFault.Invalid("add, leases and previous values need a strong write");
         if (operation.Kind == WriteKind.Check && Mode != WriteMode.Strong) return RequestFault.Invalid("a check needs a strong write");
         if ((operation.Flags & OperationFlags.Expiry) != 0 && operation.ExpiryMs == 0) return RequestFault.Invalid("a time to live is at least 1 ms");

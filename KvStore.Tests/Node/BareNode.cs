@@ -18,6 +18,7 @@ internal static class BareNode
         ClientReads = null!,
         LargeReads = null!,
         Scans = null!,
+        LongScans = null!,
         LongWork = null!,
         Changes = null!,
         LogReads = null!,

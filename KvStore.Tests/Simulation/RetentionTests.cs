@@ -36,7 +36,7 @@ internal sealed class RetentionTests
 
         // A row has two values of 64 KiB, so seven fit beside the newest.
         OldestRows(cluster).ShouldBe([54, 54, 54]);
-        History(cluster, from: 53).Oldest.ShouldBe(54);
+        History(cluster, from: 52).Oldest.ShouldBe(54);
         History(cluster, from: 54).Changes.Count.ShouldBe(8);
         cluster[cluster.LeaderOf(Key)].Report().Usage.HistoryBytes.ShouldBeInRange(7ul << 17, 8ul << 17);
     }
@@ -139,7 +139,7 @@ internal sealed class RetentionTests
 
         Grant("shop", 100).ShouldBe(0);
         Diagnosis.Of(cluster[1].Health!, default).ShouldContain(finding => finding.What.EndsWith("10000 of them of the token shop"));
-        Grant("billing", LeaseQuota.Share + 100).ShouldBe(LeaseQuota.Share);
+        Grant("billing", 1_100).ShouldBe(1_000);
 
         int Grant(string token, int count) => Enumerable.Range(0, count).Chunk(100)
             .Sum(some => Array.ConvertAll(some, _ => Send(token)).Count(reply => cluster.Await(reply).Error is null));

@@ -11,6 +11,9 @@ internal sealed record CallResult(Func<ResponseHeader, IMessage> Respond)
     /// <summary>The operations of one log entry. A call without any is complete.</summary>
     public WriteOperation[] Writes { get; init; } = [];
 
+    /// <summary>What a range leaves to later parts.</summary>
+    public RangeRest? Rest { get; init; }
+
     /// <summary>Whether the writes are to system records.</summary>
     public bool IsSystem { get; init; }
 

@@ -27,22 +27,22 @@ internal static class EtcdEvaluator
     public static CallResult Run(EtcdCall call, HistoryView history, CallInputs inputs)
     {
         var leases = new LeaseCalls(history, call.Prefixes);
-        var transaction = new Transaction(new Keyspace(history, inputs.IsLate), leases);
+        var transaction = new Transaction(new Keyspace(history, inputs.Check), leases, inputs.Counts);
         return call.RequestCase switch
         {
-            EtcdCall.RequestOneofCase.Range => ResultOf(transaction, transaction.Run(call.Range), static (response, header) => response.Header = header),
+            EtcdCall.RequestOneofCase.Range => Range(transaction, call),
             EtcdCall.RequestOneofCase.Put => ResultOf(transaction, transaction.Run(call.Put), static (response, header) => response.Header = header),
             EtcdCall.RequestOneofCase.DeleteRange =>
                 ResultOf(transaction, transaction.Run(call.DeleteRange), static (response, header) => response.Header = header),
             EtcdCall.RequestOneofCase.Txn => ResultOf(transaction, transaction.Run(call.Txn), static (response, header) => response.Header = header),
             EtcdCall.RequestOneofCase.Compact => Compact(call.Compact.Revision, history),
-            EtcdCall.RequestOneofCase.LeaseGrant => LeaseCalls.Grant(call.LeaseGrant),
+            EtcdCall.RequestOneofCase.LeaseGrant => leases.Grant(call.LeaseGrant),
             EtcdCall.RequestOneofCase.LeaseRevoke => leases.Revoke(call.LeaseRevoke.ID),
             EtcdCall.RequestOneofCase.LeaseKeepAlive => leases.KeepAlive(call.LeaseKeepAlive.ID),
             EtcdCall.RequestOneofCase.LeaseTimeToLive => leases.TimeToLive(call.LeaseTimeToLive, inputs.LeaseRemainingMs),
-            EtcdCall.RequestOneofCase.LeaseLeases => leases.List(inputs.IsLate),
+            EtcdCall.RequestOneofCase.LeaseLeases => leases.List(inputs.Check),
             EtcdCall.RequestOneofCase.Status => new CallResult(header => new StatusResponse(inputs.Status!) { Header = header }),
-            _ => Enable(history),
+            _ => history.Revision > 0 ? new CallResult(Empty) : Enable(history, inputs.FirstRevision),
         };
     }
 
@@ -57,11 +57,22 @@ internal static class EtcdEvaluator
             Writes = [.. transaction.Writes],
         };
 
-    private static CallResult Enable(HistoryView history)
+    /// <summary>A later part has only records, because the listener appends it to the first.</summary>
+    private static CallResult Range(Transaction transaction, EtcdCall call)
+    {
+        var response = transaction.Run(call.Range, call.Part, out var rest);
+        return ResultOf(transaction, response, (range, header) => range.Header = call.Part == RangePart.Later ? null : header) with { Rest = rest };
+    }
+
+    private static CallResult Enable(HistoryView history, long? firstRevision)
     {
         var row = new ByteBuffer();
         HistoryRow.First.Encode(row);
-        return history.Revision > 0 ? new CallResult(Empty) : SystemPut(HistoryRow.NewestKey, row.Written.ToArray());
+        if (firstRevision is not { } revision) return SystemPut(HistoryRow.NewestKey, row.Written.ToArray());
+        var state = RevisionState.At(revision, history.Index);
+        if (revision > HistoryRow.FirstRevision) return SystemPut(HistoryRow.NewestKey, state.Encode());
+        var first = SystemPut(HistoryRow.NewestKey, (state with { Revision = HistoryRow.FirstRevision, Floor = 0 }).Encode());
+        return first with { Writes = [.. first.Writes, new WriteOperation(WriteKind.Put, HistoryRow.KeyOf(HistoryRow.FirstRevision), row.Written.ToArray())] };
     }
 
     /// <summary>The primary drops the rows a little later, when running watches have read them.</summary>
@@ -81,7 +92,13 @@ internal static class EtcdEvaluator
 }
 
 /// <summary>What a call needs of the primary, beside its state.</summary>
-/// <param name="IsLate">Whether the deadline has passed.</param>
+/// <param name="Check">See <see cref="Keyspace"/>.</param>
 /// <param name="LeaseRemainingMs">Only for LeaseTimeToLive.</param>
 /// <param name="Status">Only for Status.</param>
-internal readonly record struct CallInputs(Func<bool> IsLate, long? LeaseRemainingMs = null, StatusResponse? Status = null);
+internal readonly record struct CallInputs(Action<long> Check, long? LeaseRemainingMs = null, StatusResponse? Status = null)
+{
+    public RangeCounts? Counts { get; init; }
+
+    /// <summary>Where a new history begins, if that is above 1. Null below feature level 3.</summary>
+    public long? FirstRevision { get; init; }
+}

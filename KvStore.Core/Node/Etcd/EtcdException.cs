@@ -75,6 +75,16 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(mes
     public static EtcdException ResponseTooLarge =>
         new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB: read the range in pages, with a limit");
 
+    /// <summary>The client's own time limit has passed.</summary>
+    internal static EtcdException DeadlineExceeded => new(GrpcCode.DeadlineExceeded, "context deadline exceeded");
+
+    internal static EtcdException RangeTooLarge =>
+        new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {RangeRead.MaxBytes >> 30} GiB: read the range in pages, with a limit");
+
+    /// <summary>The refusal of what feature level 3 allows.</summary>
+    internal static EtcdException NeedsUpgrade(string what) =>
+        new(GrpcCode.FailedPrecondition, $"kvd: {what} needs feature level 3: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+
     public static EtcdException Invalid(string text) => Of(GrpcCode.InvalidArgument, text);
 
     public static EtcdException Of(GrpcCode code, string text) => Of(code, text, EtcdFailure.Other);

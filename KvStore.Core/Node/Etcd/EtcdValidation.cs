@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Etcd;
@@ -46,7 +47,7 @@ public sealed class EtcdValidation
                 WritesOf(call.Txn.Failure);
                 break;
             case EtcdCall.RequestOneofCase.Compact: check.Accesses.Add(new KeyAccess(EtcdKeys.All, Writes: true)); break;
-            case EtcdCall.RequestOneofCase.LeaseGrant when call.LeaseGrant.TTL > Limits.LongestLeaseMs / 1000:
+            case EtcdCall.RequestOneofCase.LeaseGrant when call.LeaseGrant.TTL > WriteOperationView.LongestEtcdLeaseMs / 1000:
                 throw EtcdException.Of(GrpcCode.OutOfRange, "too large lease TTL");
             case EtcdCall.RequestOneofCase.LeaseGrant when call.LeaseGrant.ID == 0:
             case EtcdCall.RequestOneofCase.None:

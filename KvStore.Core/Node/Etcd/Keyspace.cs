@@ -6,8 +6,11 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>The keys as one call sees them: a pinned state with the call's own writes on top, or that state with later revisions undone.</summary>
-/// <param name="isLate">Whether the call's deadline has passed. A call may name thousands of ranges, and each may hold millions of keys.</param>
-internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
+/// <param name="check">
+/// Gets the number of records that were read so far, and throws to end the call. A call may name thousands of ranges, and
+/// each may hold millions of keys.
+/// </param>
+internal sealed class Keyspace(HistoryView history, Action<long> check)
 {
     /// <summary>A response must fit into a frame.</summary>
     public const int MaxResponseBytes = 15 << 20;
@@ -15,17 +18,18 @@ internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
     /// <summary>The memory for the records that a read at a past revision restores.</summary>
     private const int MaxUndoneBytes = 64 << 20;
 
-    private const int StepsPerClockReading = 256;
+    private const int StepsPerCheck = 256;
 
     /// <summary>Null stands for a deletion.</summary>
     private readonly SortedList<ReadOnlyMemory<byte>, HistoryRecord?> _written = new(KeyComparer.Instance);
-
-    private int _steps;
+    private long _steps;
 
     /// <summary>Takes a record, and returns whether the next one is wanted.</summary>
-    public delegate bool Visitor(ReadOnlySpan<byte> key, HistoryRecord record);
+    public delegate bool Visitor(in RecordView record);
 
     public HistoryView History => history;
+
+    public bool HasWrites => _written.Count > 0;
 
     /// <param name="record">Null deletes the key.</param>
     public void Write(ReadOnlyMemory<byte> key, HistoryRecord? record) => _written[key] = record;
@@ -41,7 +45,7 @@ internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
         if (keys.IsEmpty) return;
         if (keys.IsKey && revision <= 0)
         {
-            if (Find(keys.Start, wantsValue()) is { } record) visit(keys.Start.Span, record);
+            if (Find(keys.Start, wantsValue()) is { } record) visit(new RecordView(keys.Start.Span, record));
             return;
         }
 
@@ -54,17 +58,32 @@ internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
             var order = !hasAbove ? 1 : !hasStored ? -1 : above.Current.Key.Span.SequenceCompareTo(stored.Key);
             if (order <= 0)
             {
-                if (above.Current.Value is { } own && !visit(above.Current.Key.Span, own)) return;
+                if (above.Current.Value is { } own && !visit(new RecordView(above.Current.Key.Span, own))) return;
                 hasAbove = above.MoveNext();
             }
             else if (stored.Info is { IsPerishable: false } info)
             {
-                var value = wantsValue() ? stored.Value.ToArray() : null;
-                if (!visit(stored.Key, HistoryRow.RecordOf(info.Revision, 0, info.Revisions, info.Lease, value)!)) return;
+                var value = wantsValue() ? stored.Value : default;
+                if (!visit(new RecordView(stored.Key, HistoryRow.RevisionsOf(info.Revisions), info.Lease, value, stored.ValueBytes))) return;
             }
 
             if (order >= 0) hasStored = stored.MoveNext();
         }
+    }
+
+    /// <summary>Visits the changes of a range behind one revision, up to another. Returns false if the history does not reach back so far.</summary>
+    /// <param name="visit">Returns whether the next change is wanted.</param>
+    public bool TryVisitChanges(KeyRange keys, long after, long through, Func<HistoryChange, bool> visit)
+    {
+        var rows = new RowCursor(history, after + 1);
+        while (after < through && rows.MoveNext() && rows.Revision <= through)
+        {
+            Step();
+            foreach (var change in rows.ChangesIn(keys))
+                if (!visit(change)) return true;
+        }
+
+        return rows.Revision > through;
     }
 
     /// <exception cref="EtcdException">The revision cannot be read.</exception>
@@ -80,23 +99,17 @@ internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
         var undone = new SortedDictionary<ReadOnlyMemory<byte>, HistoryRecord?>(KeyComparer.Instance);
         if (keys.IsKey && history.Find(keys.Start.Span, withValue: false)?.ModRevision <= revision) return undone;
         var bytes = 0L;
-        for (var later = revision + 1; later <= history.Revision && !(keys.IsKey && undone.Count > 0); later++)
+        var isKept = TryVisitChanges(keys, revision, history.Revision, change =>
         {
-            Step();
-            foreach (var change in history.RowOf(later)?.Changes ?? throw EtcdException.Compacted)
-            {
-                if (!keys.Contains(change.Key) || !undone.TryAdd(change.Key, change.Previous)) continue;
-                if (change.Previous is { Value: null }) throw EtcdException.Compacted;
-                bytes += change.Size - (change.Record.Value?.Length ?? 0);
-                if (bytes > MaxUndoneBytes) throw EtcdException.Compacted;
-            }
-        }
-
-        return undone;
+            if (undone.TryAdd(change.Key, change.Previous)) bytes += change.Size - (change.Record.Value?.Length ?? 0);
+            if (undone[change.Key] is { Value: null } || bytes > MaxUndoneBytes) throw EtcdException.Compacted;
+            return !keys.IsKey;
+        });
+        return isKept ? undone : throw EtcdException.Compacted;
     }
 
     private void Step()
     {
-        if (++_steps % StepsPerClockReading == 0 && isLate()) throw EtcdException.TimedOut;
+        if (++_steps % StepsPerCheck == 0) check(_steps);
     }
 }

@@ -18,8 +18,9 @@ internal sealed class LeaseCalls(HistoryView history, IList<ByteString> prefixes
 
     private readonly HashSet<long> _required = [];
 
-    public static CallResult Grant(LeaseGrantRequest grant)
+    public CallResult Grant(LeaseGrantRequest grant)
     {
+        if (grant.TTL > Limits.LongestLeaseMs / 1000 && !history.IsAtLevel3) throw EtcdException.NeedsUpgrade("a TTL of more than 30 days");
         var ttl = TimeSpan.FromSeconds(Math.Max(grant.TTL, Limits.ShortestLeaseMs / 1000));
         return new CallResult(header => new LeaseResponse { Header = header, ID = grant.ID, TTL = (long)ttl.TotalSeconds })
         {
@@ -65,12 +66,17 @@ internal sealed class LeaseCalls(HistoryView history, IList<ByteString> prefixes
         });
     }
 
-    /// <param name="isLate">Whether the call's deadline has passed.</param>
-    public CallResult List(Func<bool> isLate)
+    /// <param name="check">See <see cref="Keyspace"/>.</param>
+    public CallResult List(Action<long> check)
     {
-        var leases = history.ForLongWork() is { } view ? LeaseRecords.All(view.System) : [];
-        leases.RemoveAll(lease => isLate() ? throw EtcdException.TimedOut : !IsOfEtcd(lease) || !IsAllowed(lease));
-        return new CallResult(header => new LeaseLeasesResponse { Header = header, Leases = { leases.Select(lease => new LeaseId { ID = (long)lease.Id }) } });
+        var (ids, read) = (new List<LeaseId>(), 0);
+        if (history.ForLongWork() is { } view)
+        {
+            for (var leases = new LeaseScan(view.System); leases.MoveNext(); check(++read))
+                if (IsOfEtcd(leases.Current) && IsAllowed(leases.Current)) ids.Add(new LeaseId { ID = (long)leases.Current.Id });
+        }
+
+        return new CallResult(header => new LeaseLeasesResponse { Header = header, Leases = { ids } });
     }
 
     private static bool IsOfEtcd(Lease lease) => lease.Name.AsSpan().SequenceEqual(s_name);
@@ -86,7 +92,11 @@ internal sealed class LeaseCalls(HistoryView history, IList<ByteString> prefixes
 
     private IEnumerable<byte[]> KeysOf(Lease lease) => ListOf(lease).Where(key => EtcdKeys.Contains(key) && IsAttached(key, lease));
 
-    private List<byte[]> ListOf(Lease lease) => LeaseRecords.KeysIn(history.FindSystem(LeaseRecords.ListKeyOf(lease.Id)));
+    private List<byte[]> ListOf(Lease lease)
+    {
+        var first = LeaseRecords.KeysIn(history.FindSystem(LeaseRecords.ListKeyOf(lease.Id)));
+        return !LeaseRecords.HasBuckets(first) ? first : history.ForLongWork() is { } view ? LeaseRecords.ListedKeys(view.System, lease.Id) : [];
+    }
 
     private bool IsAttached(byte[] key, Lease lease) => history.Find(key, withValue: false)?.Lease == lease.Id;
 }

@@ -12,12 +12,22 @@ namespace KvStore.Core.Node.Etcd;
 /// Writes to other keys may enter the log first, so the revision of this call's writes is only known when they are applied. Until <see cref="SetRevision"/>,
 /// they have the one after the pinned state's, which no stored record has.
 /// </remarks>
-internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
+internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCounts? counts)
 {
+    /// <summary>The keys that one call deletes. Each replica applies them in one step, in memory.</summary>
+    public const int MaxDeletedKeys = 100_000;
+
+    /// <summary>The size of these keys together.</summary>
+    private const int MaxDeletedBytes = 32 << 20;
+
+    /// <summary>A larger range enters the log as one operation, which a worker must plan on each replica.</summary>
+    private const int MaxListedKeys = 7;
+
     private readonly List<KeyValue> _returned = [];
     private readonly List<ResponseHeader> _headers = [];
     private long _responseBytes;
     private long _writtenBytes;
+    private (int Keys, long Bytes) _deleted;
 
     /// <summary>The plain batch that has the call's effect.</summary>
     public List<WriteOperation> Writes { get; } = [];
@@ -39,7 +49,7 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
             if (request.RequestRange is { } range) keyspace.Require(range);
         foreach (var (request, result) in operations)
         {
-            if (request.RequestRange is { } range) result.ResponseRange = Read(range);
+            if (request.RequestRange is { } range) result.ResponseRange = Read(range, RangePart.Whole, out _);
             else if (request.RequestPut is { } put) result.ResponsePut = Write(put);
             else result.ResponseDeleteRange = Run(request.RequestDeleteRange);
         }
@@ -47,10 +57,11 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
         return response;
     }
 
-    public RangeResponse Run(RangeRequest range)
+    /// <summary>A later part ignores a Compact call since the first, for as long as the rows are there.</summary>
+    public RangeResponse Run(RangeRequest range, RangePart part, out RangeRest? rest)
     {
-        keyspace.Require(range);
-        return Read(range);
+        if (part != RangePart.Later || range.Revision > keyspace.History.Revision) keyspace.Require(range);
+        return Read(range, part, out rest);
     }
 
     public PutResponse Run(PutRequest put)
@@ -64,13 +75,27 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
     {
         var response = new DeleteRangeResponse();
         var keys = new List<byte[]>();
-        keyspace.Visit(EtcdKeys.RangeOf(delete.Key.Span, delete.RangeEnd.Span), revision: 0, () => delete.PrevKv, (key, record) =>
+        var range = EtcdKeys.RangeOf(delete.Key.Span, delete.RangeEnd.Span);
+        keyspace.Visit(range, revision: 0, () => delete.PrevKv, (in record) =>
         {
-            keys.Add(key.ToArray());
-            if (delete.PrevKv) response.PrevKvs.Add(Return(KeyValues.Of(key, record)));
-            return keys.Count <= Limits.BatchOperations;
+            _deleted = (_deleted.Keys + 1, _deleted.Bytes + record.Key.Length);
+            if (_deleted.Keys > MaxDeletedKeys || _deleted.Bytes > MaxDeletedBytes) throw EtcdException.TooLarge;
+            keys.Add(record.Key.ToArray());
+            if (delete.PrevKv) response.PrevKvs.Add(Return(record.ToKeyValue()));
+            return true;
         });
-        foreach (var key in keys) Add(new WriteOperation(WriteKind.Delete, key), null);
+        if (keys.Count > MaxListedKeys && keyspace.History.IsAtLevel3 && !Writes.Exists(write => write.Kind == WriteKind.Put && range.Contains(write.Key.Span)))
+        {
+            Add(new WriteOperation(WriteOperationView.DeleteRange, keys[0], keys[^1]), null);
+            foreach (var key in keys) keyspace.Write(key, null);
+        }
+        else
+        {
+            if (keys.Count > Limits.BatchOperations && !keyspace.History.IsAtLevel3)
+                throw EtcdException.NeedsUpgrade($"a deletion of more than {Limits.BatchOperations} keys");
+            foreach (var key in keys) Add(new WriteOperation(WriteKind.Delete, key), null);
+        }
+
         (response.Header, response.Deleted) = (NextHeader(), keys.Count);
         return response;
     }
@@ -87,15 +112,15 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
         }
     }
 
-    private static bool Holds(Compare compare, HistoryRecord? record)
+    private static bool Holds(Compare compare, in RecordView record)
     {
         var order = compare.Target switch
         {
-            Compare.Types.Target.Version => (record?.Version ?? 0).CompareTo(compare.Version),
-            Compare.Types.Target.Create => (record?.CreateRevision ?? 0).CompareTo(compare.CreateRevision),
-            Compare.Types.Target.Mod => (record?.ModRevision ?? 0).CompareTo(compare.ModRevision),
-            Compare.Types.Target.Lease => ((long)(record?.Lease ?? 0)).CompareTo(compare.Lease),
-            Compare.Types.Target.Value => record!.Value.AsSpan().SequenceCompareTo(compare.Value.Span),
+            Compare.Types.Target.Version => record.Revisions.Version.CompareTo(compare.Version),
+            Compare.Types.Target.Create => record.Revisions.Create.CompareTo(compare.CreateRevision),
+            Compare.Types.Target.Mod => record.Revisions.Mod.CompareTo(compare.ModRevision),
+            Compare.Types.Target.Lease => record.Lease.CompareTo(compare.Lease),
+            Compare.Types.Target.Value => record.Value.SequenceCompareTo(compare.Value.Span),
             _ => 0,
         };
         return compare.Result switch
@@ -114,8 +139,8 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
         var comparesValue = compare.Target == Compare.Types.Target.Value;
         bool? holds = null;
         keyspace.Visit(
-            EtcdKeys.RangeOf(compare.Key.Span, compare.RangeEnd.Span), revision: 0, () => comparesValue, (_, record) => (holds = Holds(compare, record)).Value);
-        return holds ?? (!comparesValue && Holds(compare, null));
+            EtcdKeys.RangeOf(compare.Key.Span, compare.RangeEnd.Span), revision: 0, () => comparesValue, (in record) => (holds = Holds(compare, record)).Value);
+        return holds ?? (!comparesValue && Holds(compare, default));
     }
 
     /// <summary>Judges the comparisons, and lists the operations of the chosen branches with the places of their responses.</summary>
@@ -139,9 +164,11 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases)
             throw EtcdException.KeyNotFound;
     }
 
-    private RangeResponse Read(RangeRequest range)
+    private RangeResponse Read(RangeRequest range, RangePart part, out RangeRest? rest)
     {
-        var response = new RangeRead(range, Keyspace.MaxResponseBytes - _responseBytes).Run(keyspace);
+        var read = new RangeRead(range, Keyspace.MaxResponseBytes - _responseBytes, part);
+        var response = read.Run(keyspace, counts);
+        rest = read.Rest;
         foreach (var record in response.Kvs) Return(record);
         response.Header = NextHeader();
         return response;

@@ -36,9 +36,6 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
     /// <summary>More entries than a lost replica can have had beyond the surviving ones.</summary>
     private const ulong SkippedEntries = 1UL << 32;
 
-    /// <summary>More entries than a partition gets between two forced recoveries.</summary>
-    private const ulong EntriesPerForcedRecovery = 1UL << 40;
-
     /// <summary>Makes the plan. This is a pure function, except for the incarnations that it draws.</summary>
     /// <param name="survivors">Every member that is not lost.</param>
     /// <param name="lost">The names of the members that are permanently lost.</param>
@@ -163,7 +160,7 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
     private static LogIndex FirstAfter(IEnumerable<LogIndex> candidates, Topology topology) =>
         new(Math.Max(
             candidates.Select(last => last.Value).DefaultIfEmpty().Max() + SkippedEntries,
-            ((topology.Version / SkippedVersions) + 1) * EntriesPerForcedRecovery));
+            ((topology.Version / SkippedVersions) + 1) * LogIndex.PerRecovery));
 
     /// <summary>
     /// Returns the quarantined nodes that have data of a partition with at most one voter. The other quarantined nodes rejoin with an empty store by

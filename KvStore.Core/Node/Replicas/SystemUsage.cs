@@ -69,9 +69,9 @@ internal sealed class SystemUsage
         var owner = leases.Token.Length > 0 ? $", {leases.OfToken} of them of the token {leases.Token}" : "";
         yield return new(
             $"{leads}, which has {leases.All} leases{owner}",
-            $"From {Limits.LeasesPerPartition} on, grants are refused. 'sudo kvctl leases' lists them, and with --revoke it ends them.");
+            $"From {leases.Limit} on, grants are refused. 'sudo kvctl leases' lists them, and with --revoke it ends them.");
     }
 }
 
 /// <param name="Token">The token with the most leases. Empty for callers without one.</param>
-internal sealed record LeaseUsage(int All, string Token, int OfToken);
+internal sealed record LeaseUsage(int All, string Token, int OfToken, int Limit);

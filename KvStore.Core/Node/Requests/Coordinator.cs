@@ -93,6 +93,8 @@ public sealed class Coordinator
     /// </summary>
     public bool IsLockedOut { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    internal Node.Etcd.RangeCounts RangeCounts { get; } = new();
+
     /// <summary>Reads must not be answered from now on: the store may be closed, and a closed store looks empty.</summary>
     internal bool IsStopping => _stopped;
 
@@ -180,7 +182,7 @@ public sealed class Coordinator
     {
         Exports.Tick();
         var now = ThisNode.NowNs;
-        foreach (var pool in new[] { ThisNode.ClientReads, ThisNode.LargeReads, ThisNode.Scans }) pool.EndLate(now);
+        foreach (var pool in new[] { ThisNode.ClientReads, ThisNode.LargeReads, ThisNode.Scans, ThisNode.LongScans }) pool.EndLate(now);
         foreach (var request in _parked.TakeDue(now)) Route(request);
         Forwarder.Tick(now);
     }

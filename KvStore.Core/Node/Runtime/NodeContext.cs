@@ -46,6 +46,9 @@ internal sealed class NodeContext
     /// <summary>Runs clients' scans and exports.</summary>
     public required WorkerPool Scans { get; init; }
 
+    /// <summary>Runs the etcd calls that have turned out to read many records, so that short scans do not wait behind them.</summary>
+    public required WorkerPool LongScans { get; init; }
+
     /// <summary>Runs long client work that never blocks on the disk: large forwarded requests and replies, and the merging of replies.</summary>
     public required WorkerPool LongWork { get; init; }
 

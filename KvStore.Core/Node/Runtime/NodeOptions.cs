@@ -85,6 +85,9 @@ public sealed record NodeOptions
     /// </summary>
     public long HistoryBytes { get; init; } = 256L << 20;
 
+    /// <summary>How long the etcd history keeps a revision, while it is within <see cref="HistoryBytes"/>.</summary>
+    public long EtcdHistoryMs { get; init; } = 3_600_000;
+
     /// <summary>The most that the conflict journal of a partition takes. Beyond that, the oldest conflicts are dropped.</summary>
     public long JournalBytes { get; init; } = 64L << 20;
 

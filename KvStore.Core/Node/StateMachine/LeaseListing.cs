@@ -21,12 +21,12 @@ internal static class LeaseListing
     {
         var found = new List<LeaseInfo>();
         var (bytes, lookups) = (0, 0);
-        foreach (var lease in LeaseRecords.All(system))
+        for (var leases = new LeaseScan(system, request.From); leases.MoveNext();)
         {
-            if (lease.Id < request.From || !lease.Name.AsSpan().StartsWith(request.Prefix.Span)) continue;
+            var lease = leases.Current;
+            if (!lease.Name.AsSpan().StartsWith(request.Prefix.Span)) continue;
             if (found.Count == LeasesReply.MostLeases || bytes >= PageBytes || lookups >= PageLookups) return new LeasesReply(lease.Id, found);
-            var isListed = system.TryGet(LeaseRecords.ListKeyOf(lease.Id), includeOverlay: false, out var list, out var value) && !list.IsTombstone;
-            var keys = LeaseRecords.KeysIn(isListed ? value : default);
+            var keys = LeaseRecords.ListedKeys(system, lease.Id);
             var info = Describe(lease, keys, records) with { RemainingMs = (ulong)remainingMs.GetValueOrDefault(lease.Id, lease.TtlMs) };
             found.Add(info);
             bytes += info.Name.Length + info.Value.Length;

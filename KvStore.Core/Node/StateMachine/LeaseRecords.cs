@@ -24,8 +24,14 @@ internal sealed record LeaseChange(ulong Id, Lease? Lease);
 /// and the name. 'a' and the id lists the attached keys, each with
 /// its length (u16). The list may name keys that have left, so that a plain write need not read it. A record's header says whether it is still attached.
 /// </summary>
+/// <remarks>
+/// Each attachment rewrites its list. So at feature level 3, a lease with many etcd keys has further lists, the buckets, and the
+/// hash of a key chooses one. An empty key at the end of the first list says that there are buckets.
+/// </remarks>
 internal static class LeaseRecords
 {
+    public const int Buckets = 256;
+
     private const byte LeasePrefix = (byte)'l';
     private const byte KeysPrefix = (byte)'a';
     private const int TtlBytes = 7;
@@ -33,6 +39,20 @@ internal static class LeaseRecords
     public static byte[] KeyOf(ulong id) => KeyOf(LeasePrefix, id);
 
     public static byte[] ListKeyOf(ulong id) => KeyOf(KeysPrefix, id);
+
+    public static byte[] BucketKeyOf(ulong id, int bucket) => [.. ListKeyOf(id), (byte)bucket];
+
+    public static bool HasBuckets(List<byte[]> first) => first is [.., []];
+
+    /// <summary>Returns the keys of all lists of a lease, each once. Blocks on the disk.</summary>
+    public static List<byte[]> ListedKeys(in ReadView system, ulong id)
+    {
+        var keys = KeysAt(system, ListKeyOf(id));
+        if (!HasBuckets(keys)) return keys;
+        keys.RemoveAt(keys.Count - 1);
+        for (var bucket = 0; bucket < Buckets; bucket++) keys.AddRange(KeysAt(system, BucketKeyOf(id, bucket)));
+        return keys;
+    }
 
     public static byte[] ValueOf(Lease lease)
     {
@@ -92,14 +112,14 @@ internal static class LeaseRecords
     public static List<Lease> All(in ReadView system)
     {
         var leases = new List<Lease>();
-        for (var records = system.Scan([LeasePrefix], [LeasePrefix + 1], includeOverlay: false); records.MoveNext();)
-        {
-            if (!records.Info.IsTombstone)
-                leases.Add(LeaseIn(BinaryPrimitives.ReadUInt64BigEndian(records.Key[1..]), records.Value, records.Info.Revision.Version));
-        }
-
+        for (var scan = new LeaseScan(system); scan.MoveNext();) leases.Add(scan.Current);
         return leases;
     }
+
+    public static RecordIterator Scan(ReadView system, ulong from) => system.Scan(KeyOf(from), [LeasePrefix + 1], includeOverlay: false);
+
+    private static List<byte[]> KeysAt(in ReadView system, byte[] key) =>
+        KeysIn(system.TryGet(key, includeOverlay: false, out var list, out var value) && !list.IsTombstone ? value : default);
 
     private static byte[] KeyOf(byte prefix, ulong id)
     {
@@ -107,5 +127,25 @@ internal static class LeaseRecords
         key[0] = prefix;
         BinaryPrimitives.WriteUInt64BigEndian(key.AsSpan(1), id);
         return key;
+    }
+}
+
+/// <summary>Reads the leases of a partition in the order of their ids. It blocks on the disk.</summary>
+internal ref struct LeaseScan(ReadView system, ulong from = 0)
+{
+    private RecordIterator _records = LeaseRecords.Scan(system, from);
+
+    public Lease Current { get; private set; } = null!;
+
+    public bool MoveNext()
+    {
+        while (_records.MoveNext())
+        {
+            if (_records.Info.IsTombstone) continue;
+            Current = LeaseRecords.LeaseIn(BinaryPrimitives.ReadUInt64BigEndian(_records.Key[1..]), _records.Value, _records.Info.Revision.Version);
+            return true;
+        }
+
+        return false;
     }
 }

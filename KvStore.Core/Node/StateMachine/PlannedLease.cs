@@ -8,12 +8,21 @@ namespace KvStore.Core.Node.StateMachine;
 /// <summary>A lease of a <see cref="WritePlan"/>, after the operations so far. Each operation returns why it fails, or null.</summary>
 internal sealed class PlannedLease
 {
+    /// <summary>With so many keys in its first list, a lease begins to use buckets.</summary>
+    private const int KeysBeforeBuckets = 32;
+
+    /// <summary>Of 10,000 keys, a bucket gets 39 on average, and more than these with a chance of 10^-14.</summary>
+    private const int KeysPerBucket = 96;
+
+    /// <summary>The place of the first list among the buckets.</summary>
+    private const int First = -1;
+
     private readonly PlannedRecords _records;
     private readonly ulong _id;
+    private readonly Dictionary<int, List<byte[]>> _lists = [];
+    private readonly SortedSet<int> _changed = [];
     private Lease? _lease;
-    private List<byte[]>? _keys;
     private bool _isLeaseChanged;
-    private bool _areKeysChanged;
 
     public PlannedLease(PlannedRecords records, ulong id)
     {
@@ -28,12 +37,10 @@ internal sealed class PlannedLease
     /// <summary>The revision of the lease before the entry. None if there was no lease.</summary>
     public Revision Before { get; }
 
-    private List<byte[]> Keys => _keys ??= LeaseRecords.KeysIn(_records.FindSystem(LeaseRecords.ListKeyOf(_id))?.Value);
-
     public OperationFailure? Grant(byte[] name, long ttlMs, string owner)
     {
         if (_lease is not null) return OperationFailure.LeaseExists;
-        (_lease, _keys, _isLeaseChanged) = (new Lease(_id, name, ttlMs, default) { Owner = owner }, [], true);
+        (_lease, _lists[First], _isLeaseChanged) = (new Lease(_id, name, ttlMs, default) { Owner = owner }, [], true);
         return null;
     }
 
@@ -49,27 +56,41 @@ internal sealed class PlannedLease
     {
         if (Renew(operation.Key) is { } failure) return failure;
         if (!WriteEntry.Holds(operation, !Before.IsNone, Before)) return OperationFailure.Condition;
-        foreach (var key in Keys.Where(IsAttached).OrderBy(key => (ReadOnlyMemory<byte>)key, KeyComparer.Instance)) _records.Set(key, null, byLease: true);
-        _areKeysChanged |= Keys.Count > 0;
-        (_lease, _keys) = (null, []);
+        var listed = new List<byte[]>();
+        for (var (place, end) = (First, LeaseRecords.HasBuckets(ListAt(First)) ? LeaseRecords.Buckets : 0); place < end; place++)
+        {
+            if (ListAt(place).Count > 0) _changed.Add(place);
+            listed.AddRange(ListAt(place).Where(key => key.Length > 0));
+            ListAt(place).Clear();
+        }
+
+        foreach (var key in listed.Where(IsAttached).OrderBy(key => (ReadOnlyMemory<byte>)key, KeyComparer.Instance)) _records.Set(key, null, byLease: true);
+        _lease = null;
         return null;
     }
 
     public OperationFailure? Attach(byte[] key)
     {
         if (_lease is null) return OperationFailure.LeaseGone;
-        if (Keys.Exists(listed => listed.AsSpan().SequenceEqual(key))) return null;
-        if (!HasRoomFor(key)) Keys.RemoveAll(listed => !IsAttached(listed));
-        if (!HasRoomFor(key)) return OperationFailure.LeaseFull;
-        Keys.Add(key);
-        _areKeysChanged = true;
-        return null;
+        var first = ListAt(First);
+        if (Lists(first, key)) return null;
+        if (!LeaseRecords.HasBuckets(first))
+        {
+            var mayHaveBuckets = _records.History.IsAtLevel3(key);
+            if (TryAdd(First, key, mayHaveBuckets ? KeysBeforeBuckets : Limits.LeaseKeys)) return null;
+            if (!mayHaveBuckets) return OperationFailure.LeaseFull;
+            first.Add([]);
+            _changed.Add(First);
+        }
+
+        var bucket = (int)(StableHash.Of(key) % LeaseRecords.Buckets);
+        return Lists(ListAt(bucket), key) || TryAdd(bucket, key, KeysPerBucket) ? null : OperationFailure.LeaseFull;
     }
 
     /// <summary>Writes the system records. Returns null if only keys were attached.</summary>
     public LeaseChange? Apply(PartitionStore store, in CommittedEntry entry)
     {
-        if (_areKeysChanged) Put(store, entry.Revision, LeaseRecords.ListKeyOf(_id), Keys.Count == 0 ? null : LeaseRecords.ValueOf(Keys));
+        foreach (var place in _changed) Put(store, entry.Revision, KeyOf(place), _lists[place] is [_, ..] keys ? LeaseRecords.ValueOf(keys) : null);
         if (!_isLeaseChanged) return null;
         Put(store, entry.Revision, LeaseRecords.KeyOf(_id), _lease is null ? null : LeaseRecords.ValueOf(_lease));
         return new LeaseChange(_id, _lease is null ? null : _lease with { Version = entry.Version });
@@ -78,7 +99,24 @@ internal sealed class PlannedLease
     private static void Put(PartitionStore store, Revision entry, byte[] key, byte[]? value) =>
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, 0, IsTombstone: value is null));
 
+    private static bool Lists(List<byte[]> keys, byte[] key) => keys.Exists(listed => listed.AsSpan().SequenceEqual(key));
+
+    private byte[] KeyOf(int place) => place == First ? LeaseRecords.ListKeyOf(_id) : LeaseRecords.BucketKeyOf(_id, place);
+
+    private List<byte[]> ListAt(int place) =>
+        _lists.TryGetValue(place, out var keys) ? keys : _lists[place] = LeaseRecords.KeysIn(_records.FindSystem(KeyOf(place))?.Value);
+
     private bool IsAttached(byte[] key) => _records.Find(key, maxValueBytes: 0)?.Lease == _id;
 
-    private bool HasRoomFor(byte[] key) => Keys.Count < Limits.LeaseKeys && Keys.Sum(listed => listed.Length) + key.Length <= Limits.LeaseKeyBytes;
+    private bool TryAdd(int place, byte[] key, int maxKeys)
+    {
+        var keys = ListAt(place);
+        if (!HasRoom()) keys.RemoveAll(listed => !IsAttached(listed));
+        if (!HasRoom()) return false;
+        keys.Add(key);
+        _changed.Add(place);
+        return true;
+
+        bool HasRoom() => keys.Count < maxKeys && keys.Sum(listed => listed.Length) + key.Length <= Limits.LeaseKeyBytes;
+    }
 }

@@ -34,6 +34,9 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>Whether a record was not in memory. It was taken for absent, so the plan is worthless.</summary>
     public bool NeedsDisk { get; private set; }
 
+    /// <summary>The entry before the planned one.</summary>
+    public LogIndex Applied => store.Applied.Index;
+
     public PlannedHistory History => field ??= new PlannedHistory(this);
 
     /// <summary>Null if the partition has no history policy.</summary>
@@ -69,6 +72,21 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
         _writes.Add((key, record, byLease));
         Prepare(key);
+    }
+
+    /// <summary>Deletes the stored etcd keys from one up to and including another, unless the entry has written them.</summary>
+    public void DeleteRange(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        NeedsDisk |= !mayWait;
+        if (NeedsDisk || !History.IsAtLevel3(first)) return;
+        using var view = store.PinBoth();
+        for (var stored = view.Scan(first, [.. last, 0]); stored.MoveNext();)
+        {
+            if (stored.Info is not { IsPerishable: false } info || stored.Key.ToArray() is var key && _written.ContainsKey(key)) continue;
+            var value = stored.ValueBytes <= History.PreviousRoom ? stored.Value.ToArray() : null;
+            History.Read(key, new PlannedRecord(value, 0, info.Lease, info.Revision, info.Revisions));
+            Set(key, null);
+        }
     }
 
     /// <summary>Reads what the histories need if the entry changes a key.</summary>

@@ -26,6 +26,8 @@ internal sealed class WriteEntry : EntryHandler
         if (hasId && IdempotencyTable.NeedsDisk(store, payload)) return true;
         foreach (var operation in EntryOperations.Of(payload))
         {
+            // To read a large range ahead would only plan it twice.
+            if (operation.Kind == WriteOperationView.DeleteRange) return false;
             if (!DependsOnRecord(operation, isAwaited || hasId) && !EtcdKeys.Contains(operation.Key)) continue;
             using var view = ViewFor(payload, store);
             if (view.FindInMemory(operation.Key, includeOverlay: false, out _) == Lookup.NeedsDisk) return true;

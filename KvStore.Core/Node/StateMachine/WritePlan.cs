@@ -110,6 +110,7 @@ internal sealed class WritePlan
         {
             WriteKind.Put => Put(operation, key),
             WriteKind.Delete => Delete(key),
+            WriteOperationView.DeleteRange => DeleteRange(operation),
             WriteKind.Add => Add(operation, key, out sum),
             WriteKind.Grant => _lease!.Grant(key, operation.Number, Encoding.ASCII.GetString(operation.Owner)),
             WriteKind.Renew => _lease!.Renew(key),
@@ -140,6 +141,12 @@ internal sealed class WritePlan
     private OperationFailure? Delete(byte[] key)
     {
         _records.Set(key, null);
+        return null;
+    }
+
+    private OperationFailure? DeleteRange(in WriteOperationView operation)
+    {
+        _records.DeleteRange(operation.Key, operation.Value);
         return null;
     }
 

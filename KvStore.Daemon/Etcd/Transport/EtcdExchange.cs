@@ -51,6 +51,9 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
     public bool MayHaveWritten { get; set; }
 
+    /// <summary>Whether the calls from now on must also run if the client has left, or its time is over.</summary>
+    public bool IsCleaningUp { get; set; }
+
     public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
 
     protected IHttpResponseFeature Response { get; } = http.Feature<IHttpResponseFeature>();
@@ -92,6 +95,10 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
 
     /// <inheritdoc cref="WriteAsync(IMessage)"/>
     public abstract ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser);
+
+    /// <summary>Queues a part of a RangeResponse. The first has all its fields, and the later ones have only records.</summary>
+    /// <param name="laterBytes">The size of the later parts together.</param>
+    public abstract ValueTask WritePartAsync(ReadOnlyMemory<byte> encoded, long laterBytes);
 
     /// <summary>Sets the status of the call.</summary>
     /// <param name="failure">Null for success.</param>

@@ -3,7 +3,9 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Listeners.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.WebUtilities;
 
 namespace KvStore.Daemon.Etcd.Transport;
@@ -14,7 +16,12 @@ internal sealed class GatewayExchange : EtcdExchange
     /// <summary>The memory that formatting takes, in sizes of the encoded message: objects, a builder, a string and its bytes.</summary>
     private const int FormattingFactor = 5;
 
+    private static readonly byte[] s_comma = [(byte)','];
+
     private bool _hasMessages;
+
+    /// <summary>The end of a response that is sent in parts. Null before its first part.</summary>
+    private byte[]? _end;
 
     public GatewayExchange(HttpExchange http)
         : base(http, new JsonFraming()) => (Response.Headers.ContentType, Response.Headers.XContentTypeOptions) = ("application/json", "nosniff");
@@ -31,9 +38,27 @@ internal sealed class GatewayExchange : EtcdExchange
         await WriteAsync(parser.ParseFrom(encoded.Span));
     }
 
+    public override async ValueTask WritePartAsync(ReadOnlyMemory<byte> encoded, long laterBytes)
+    {
+        if (!Reservation.TryAdd(encoded.Length)) throw NoMemoryForResponse;
+        var part = RangeResponse.Parser.ParseFrom(encoded.Span);
+        foreach (var record in part.Kvs)
+        {
+            await SendAsync(_end is null ? [.. JsonFraming.Format(new EmptyResponse { Header = part.Header }).Span[..^1], .. ",\"kvs\":["u8] : s_comma);
+            _end ??= [.. "],"u8, .. JsonFraming.Format(new RangeResponse { More = part.More, Count = part.Count }).Span[1..]];
+            await SendAsync(JsonFraming.Format(record));
+        }
+
+        if (laterBytes == 0) await SendAsync(_end);
+        await FlushAsync();
+        Reservation.Release(encoded.Length);
+    }
+
     public override ValueTask EndAsync(EtcdException? failure)
     {
-        if (failure is null) return default;
+        // A document that has begun cannot become an error, and must not look complete.
+        if (failure is not null && _end is not null) Http.Feature<IHttpRequestLifetimeFeature>().Abort();
+        if (failure is null || _end is not null) return default;
         var (code, status) = ((int)failure.Code, StatusOf(failure.Code));
         var (text, phrase) = (JsonEncodedText.Encode(failure.Message, JavaScriptEncoder.UnsafeRelaxedJsonEscaping), ReasonPhrases.GetReasonPhrase(status));
         if (!_hasMessages) Response.StatusCode = status;

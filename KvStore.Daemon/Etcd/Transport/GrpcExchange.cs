@@ -22,6 +22,10 @@ internal sealed class GrpcExchange : EtcdExchange
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser) => WriteAsync(encoded);
 
+    /// <summary>A parser appends the records of the later parts to those of the first.</summary>
+    public override ValueTask WritePartAsync(ReadOnlyMemory<byte> encoded, long laterBytes) =>
+        _hasMessages ? SendAsync(encoded) : WriteAsync(encoded, laterBytes);
+
     public override ValueTask EndAsync(EtcdException? failure)
     {
         var fields = _hasMessages ? Http.Feature<IHttpResponseTrailersFeature>().Trailers : Response.Headers;
@@ -34,11 +38,11 @@ internal sealed class GrpcExchange : EtcdExchange
     private static string PercentEncoded(string text) =>
         string.Concat(Encoding.UTF8.GetBytes(text).Select(letter => letter is >= 0x20 and <= 0x7e and not (byte)'%' ? $"{(char)letter}" : $"%{letter:X2}"));
 
-    private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded)
+    private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, long laterBytes = 0)
     {
         if (!_hasMessages) await Http.Feature<IHttpResponseBodyFeature>().StartAsync();
         _hasMessages = true;
-        BinaryPrimitives.WriteInt32BigEndian(_head.AsSpan(1), encoded.Length);
+        BinaryPrimitives.WriteInt32BigEndian(_head.AsSpan(1), checked((int)(encoded.Length + laterBytes)));
         await SendAsync(_head);
         await SendAsync(encoded);
     }

@@ -165,7 +165,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     {
         if (!IsOpen(watch)) return;
         var reserved = 0;
-        var page = await ReadAsync(new HistoryRequest(watch.Keys, watch.Next), bytes => reserved = bytes);
+        var page = await ReadAsync(new HistoryRequest(watch.Keys, watch.Next), bytes => reserved += bytes);
         if (page.Oldest != 0) await CancelAsync(watch, new WatchResponse { CompactRevision = page.Oldest });
         else await SendAsync(watch, page.Changes.Where(watch.Wants), isLive: false);
         exchange.Reservation.Release(reserved);

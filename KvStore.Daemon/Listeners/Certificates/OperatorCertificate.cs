@@ -10,16 +10,15 @@ namespace KvStore.Daemon.Listeners.Certificates;
 internal sealed class OperatorCertificate : ICertificateSource
 {
     private readonly ILogger _log;
+    private readonly ReloadProblems _problems;
     private CertificateFiles _files;
     private volatile SslStreamCertificateContext _context;
-    private string _problem = "";
-    private bool _isProblemLogged;
     private string? _loggedValidity;
 
     /// <exception cref="ConfigException">The files cannot be used.</exception>
     public OperatorCertificate(string certificatePath, string keyPath, ILogger log)
     {
-        _log = log;
+        (_log, _problems) = (log, new ReloadProblems("TLS certificate stays", log));
         _files = CertificateFiles.Read(certificatePath, keyPath);
         _context = Load(_files);
     }
@@ -30,33 +29,17 @@ internal sealed class OperatorCertificate : ICertificateSource
 
     public Task RefreshAsync()
     {
-        try
+        _problems.Try(() =>
         {
             var files = CertificateFiles.Read(_files.CertificatePath, _files.KeyPath);
             if (files != _files) (_context, _files) = (Load(files), files);
-            _problem = "";
-        }
-        catch (ConfigException broken)
-        {
-            Note(broken.Message);
-        }
+        });
 
         // An expired certificate does not stop the node, because its replicas and the binary protocol do not need one.
         var validity = _files.ValidityProblem(_context.TargetCertificate, DateTime.UtcNow);
         if (validity is not null && validity != _loggedValidity) _log.LogWarning("{Problem}", validity);
         _loggedValidity = validity;
         return Task.CompletedTask;
-    }
-
-    /// <summary>Logs a problem once, when it is seen for the second time. A renewal writes two files, which do not match in between.</summary>
-    private void Note(string problem)
-    {
-        if (problem != _problem) (_problem, _isProblemLogged) = (problem, false);
-        else if (!_isProblemLogged)
-        {
-            _isProblemLogged = true;
-            _log.LogError("the previous TLS certificate stays in use, but the next start will fail: {Problem}", problem);
-        }
     }
 
     private SslStreamCertificateContext Load(CertificateFiles files)

@@ -25,9 +25,13 @@ internal sealed class ServerCertificates : IDisposable
         _source = config is { TlsCertFile: { } certificate, TlsKeyFile: { } key }
             ? new OperatorCertificate(certificate, key, log)
             : new IssuedCertificate(config, cluster, HostAddresses.WithName, HostCheck.SystemNamesAsync);
-        _timer = new PeriodicTimer(_source.RefreshInterval);
+        Clients = config is { TlsClientCaFile: { } authorities, Etcd: not null } ? new ClientAuthorities(authorities, log) : null;
+        _timer = new PeriodicTimer(Clients is null ? _source.RefreshInterval : TimeSpan.FromSeconds(1));
         _ = Task.Run(() => RefreshAsync(log));
     }
+
+    /// <summary>Null unless the etcd listener takes client certificates.</summary>
+    public ClientAuthorities? Clients { get; }
 
     /// <summary>Returns the certificate for one handshake. Any thread.</summary>
     public SslStreamCertificateContext Current() => _source.Current();
@@ -36,11 +40,13 @@ internal sealed class ServerCertificates : IDisposable
 
     private async Task RefreshAsync(ILogger log)
     {
+        var ticks = 0L;
         do
         {
             try
             {
-                await _source.RefreshAsync();
+                Clients?.Refresh();
+                if (ticks++ % (long)(_source.RefreshInterval / _timer.Period) == 0) await _source.RefreshAsync();
             }
             catch (Exception failure)
             {

@@ -1,12 +1,14 @@
 using System.Net;
 using KvStore.Core.Io.Loops;
 using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Listeners.Certificates;
 
 namespace KvStore.Daemon.Listeners.Http;
 
 /// <summary>A connection that <see cref="HttpAcceptor"/> has accepted, after its TLS handshake.</summary>
 /// <param name="Link">The link below TLS.</param>
-internal sealed record AcceptedConnection(LoopLink Link, HttpConnection Http, IPEndPoint Remote, bool IsEncrypted, ConnectionLimits Limits);
+internal sealed record AcceptedConnection(
+    LoopLink Link, HttpConnection Http, IPEndPoint Remote, bool IsEncrypted, ConnectionLimits Limits, ClientCertificate? Certificate = null);
 
 /// <summary>A client of an HTTP listener: its login, its connection slot and its memory.</summary>
 internal abstract class ClientConnection : IClientConnection, IDisposable

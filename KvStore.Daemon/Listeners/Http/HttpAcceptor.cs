@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
+using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Protocol.Links;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
@@ -13,7 +14,11 @@ namespace KvStore.Daemon.Listeners.Http;
 /// <summary>What a listener does with its connections.</summary>
 /// <param name="HasHttp2">Whether it speaks HTTP/2 beside HTTP/1.1.</param>
 internal sealed record HttpService(
-    Action<KestrelServerLimits> Limit, Func<AcceptedConnection, ClientConnection> Connect, Func<HttpExchange, Task> Respond, bool HasHttp2 = false);
+    Action<KestrelServerLimits> Limit, Func<AcceptedConnection, ClientConnection> Connect, Func<HttpExchange, Task> Respond, bool HasHttp2 = false)
+{
+    /// <summary>Null if the listener takes no client certificates.</summary>
+    public ClientAuthorities? Clients { get; init; }
+}
 
 /// <summary>
 /// Accepts HTTP connections, in plain text or with TLS on the same port. Kestrel cannot tell HTTP/1.1 from HTTP/2 without its own TLS, so each has a server,
@@ -111,10 +116,11 @@ internal sealed class HttpAcceptor : IDisposable
         try
         {
             var isTls = await BeginsWithAsync(plain, s_tls);
-            if ((isTls ? await SecureAsync(plain, remote) : plain) is not { } link) return;
+            ClientCertificate? certificate = null;
+            if ((isTls ? await SecureAsync(plain, remote, shown => certificate = shown) : plain) is not { } link) return;
             using var owned = link;
             var server = _http2 is not null && await BeginsWithAsync(link, s_http2) ? _http2 : _http1;
-            using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits));
+            using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits, certificate));
             if (server == _http2) _limits.Handshakes.KeepIdle(plain, connection);
             else await RequestHead.CorrectAsync(link.Input, MaxCorrectedHeadBytes, RequestHead.TryAllowMissingLength);
             await server.ServeAsync(connection.Http);
@@ -136,20 +142,21 @@ internal sealed class HttpAcceptor : IDisposable
     }
 
     /// <summary>Returns null if the caller is refused.</summary>
-    private async Task<ILink?> SecureAsync(LoopLink plain, IPEndPoint remote)
+    private async Task<ILink?> SecureAsync(LoopLink plain, IPEndPoint remote, Action<ClientCertificate> shown)
     {
         var encrypted =
-            await _tls.AcceptAsync(plain, plain, remote, () => plain.HasEnded, _ => (TlsOptions(), default));
+            await _tls.AcceptAsync(plain, plain, remote, () => plain.HasEnded, _ => (TlsOptions(shown), default));
         if (encrypted is null) return null;
         if (_limits.Handshakes.TryFinishTls(plain, plain, remote)) return encrypted;
         encrypted.Dispose();
         return null;
     }
 
-    private SslServerAuthenticationOptions TlsOptions()
+    private SslServerAuthenticationOptions TlsOptions(Action<ClientCertificate> shown)
     {
         var options = TlsKey.ForAnswers(_certificate());
         if (_http2 is not null) options.ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11];
+        _service.Clients?.Request(options, shown);
         return options;
     }
 }

@@ -33,10 +33,10 @@ internal sealed class PemFiles : IDisposable
 
     /// <summary>Writes a new certificate and its key.</summary>
     /// <param name="days">The certificate expires after so many days.</param>
-    public void Renew(AsymmetricAlgorithm? key = null, int days = 7)
+    public void Renew(AsymmetricAlgorithm? key = null, int days = 7, string name = "kv.example")
     {
         using var own = key ?? ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using var leaf = Sign("kv.example", own, "intermediate", _intermediateKey, days);
+        using var leaf = Sign(name, own, "intermediate", _intermediateKey, days);
         (Leaf, Key) = (leaf.ExportCertificatePem() + "\n", own.ExportPkcs8PrivateKeyPem() + "\n");
         File.WriteAllText(CertificatePath, Leaf + Intermediate);
         File.WriteAllText(KeyPath, Key);
@@ -54,6 +54,9 @@ internal sealed class PemFiles : IDisposable
         var names = new SubjectAlternativeNameBuilder();
         names.AddDnsName(name);
         request.CertificateExtensions.Add(name.Contains('.') ? names.Build() : X509BasicConstraintsExtension.CreateForCertificateAuthority());
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        request.CertificateExtensions.Add(
+            X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(new X509SubjectKeyIdentifierExtension(new PublicKey(issuerKey), false)));
         var now = DateTimeOffset.UtcNow;
         return request.Create(
             new X500DistinguishedName($"CN={issuer}"), X509SignatureGenerator.CreateForECDsa(issuerKey), now.AddDays(-9), now.AddDays(days),

@@ -15,11 +15,14 @@ internal static class HistoryTargets
     public static IEnumerable<IDecoderTarget> All =>
     [
         Target("history-request", ["HistoryRequest.Decode"], r => Bytes(RandomRequest(r).Encode), b => Bytes(HistoryRequest.Decode(b.Span).Encode)),
-        Target("history-reply", ["HistoryReply.Decode", "HistoryChange.DecodeAll", "HistoryRecord.Decode"],
+        Target("history-reply", ["HistoryReply.Decode", "HistoryChange.DecodeAll", "HistoryChange.DecodeWithin", "HistoryRecord.Decode"],
             r => Bytes(RandomReply(r).Encode), b => Bytes(HistoryReply.Decode(b.Span).Encode)),
         Target("history-row", ["HistoryRow.Decode"],
             r => Encoded(new HistoryRow(new LogIndex(U64(r)), r.Next(5) == 0 ? null : [.. RandomList(r, 4, RandomChange)])),
-            b => Encoded(HistoryRow.Decode(b.Span))),
+            b => Encoded(HistoryRow.Decode(b.Span, new KeyRange(default, Enumerable.Repeat(byte.MaxValue, 1 << 16).ToArray())))),
+        Target("deleted-ranges", ["DeletedRanges.Decode"],
+            r => Encoded(new DeletedRanges(r.Next(), r.Next(), [.. RandomList(r, 4, one => (new KeyRange(Blob(one, 9), Blob(one, 9)), one.NextInt64()))])),
+            b => Encoded(DeletedRanges.Decode(b.Span))),
     ];
 
     private static DecoderTarget Target(string name, string[] covers, Func<Random, byte[]> valid, Func<ReadOnlyMemory<byte>, byte[]> again) => new()
@@ -41,8 +44,20 @@ internal static class HistoryTargets
         return bytes;
     }
 
-    private static HistoryRequest RandomRequest(Random r) =>
-        new(new KeyRange(Blob(r, 30), Blob(r, 30)), r.NextInt64()) { IsAt = r.Next(2) == 0, IsLogIndex = r.Next(2) == 0, WaitMs = (uint)r.Next() };
+    private static byte[] Encoded(DeletedRanges deleted) => Bytes(output =>
+    {
+        var writer = new WireWriter(output);
+        deleted.Encode(ref writer);
+        writer.Complete();
+    });
+
+    private static HistoryRequest RandomRequest(Random r) => new(new KeyRange(Blob(r, 30), Blob(r, 30)), r.NextInt64())
+    {
+        IsAt = r.Next(2) == 0,
+        IsLogIndex = r.Next(2) == 0,
+        WaitMs = (uint)r.Next(),
+        Part = r.Next(2) == 0 ? null : (ushort)r.Next(),
+    };
 
     private static HistoryReply RandomReply(Random r) =>
         new(r.NextInt64(), r.NextInt64(), U64(r)) { Next = r.NextInt64(), Oldest = r.Next(2), Changes = RandomList(r, 4, RandomChange) };

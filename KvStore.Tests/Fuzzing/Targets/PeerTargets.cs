@@ -160,7 +160,7 @@ internal static class PeerTargets
     /// <summary>An entry of any kind, as a leader makes it.</summary>
     public static byte[] RandomEntry(Random random)
     {
-        if (random.Next(10) == 0) return HistoryTrimEntry.Of(random.Next(1, 10), random.Next(10, 100));
+        if (random.Next(10) == 0) return HistoryTrimEntry.Of(random.Next(100), DeletedRanges.At(random.Next(9)), [HistoryRow.KeyOf(random.Next(9))]);
         if (random.Next(10) == 0) return HistoryPolicyEntry.Of(RandomHistories.Policies(random));
         if (random.Next(10) == 0) return KeyHistoryTrimEntry.Of([(RandomBytes(random, random.Next(1, 9)), new HistoryCutoff(random.NextInt64(), 7))]);
         var kind = (EntryKind)random.Next(6);

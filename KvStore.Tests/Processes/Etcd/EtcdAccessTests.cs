@@ -41,17 +41,28 @@ internal sealed class EtcdAccessTests
     }
 
     [Test]
-    public async Task Only_four_methods_serve_a_caller_without_a_valid_token(
+    public async Task Only_five_methods_serve_a_caller_without_a_valid_token(
         [Values(null, "mine", "mine.AAAA", "all.")] string? token)
     {
         using var http = new ApiClient(_cluster.EtcdUrl(0));
         EtcdMethods.All.Where(method => method.IsPublic).Select(method => method.Name)
-            .ShouldBe(["Cluster/MemberList", "Maintenance/Status", "Auth/AuthStatus", "Auth/Authenticate"]);
-        foreach (var method in EtcdMethods.All.Where(method => !method.IsPublic))
+            .ShouldBe(["Health/Check", "Cluster/MemberList", "Maintenance/Status", "Auth/AuthStatus", "Auth/Authenticate"]);
+        foreach (var method in EtcdMethods.All.Where(method => !method.IsPublic && method.Path != ""))
         {
             var reply = await http.SendAsync($"POST /v3/{method.Path}", """{"key":"YQ=="}""", token is null ? [] : [$"Authorization: {token}"]);
             reply.Expect(token is null ? 400 : 401).Text.ShouldContain(token is null ? "user name is empty" : "invalid auth token");
         }
+    }
+
+    [Test]
+    public async Task Locks_and_elections_stay_within_the_prefix()
+    {
+        await _mine.CallAsync<LockResponse>("Lock/Lock", new LockRequest { Name = Bytes("mine/lock") });
+        var foreign = new LeaderUpdate { Leader = new LeaderKey { Key = Bytes("theirs/k"), Rev = _past } };
+        foreach (var method in (string[])["Lock/Lock", "Lock/Unlock", "Election/Campaign", "Election/Leader", "Election/Observe"])
+            (await RefusalOf(_mine.CallAsync<EmptyResponse>(method, new LeaderRequest { Name = Bytes("theirs/k") }))).ShouldBe(Denied, method);
+        foreach (var method in (string[])["Election/Proclaim", "Election/Resign"])
+            (await RefusalOf(_mine.CallAsync<EmptyResponse>(method, foreign))).ShouldBe(Denied, method);
     }
 
     [Test]

@@ -107,9 +107,17 @@ internal sealed class EtcdClient(string url, SocketsHttpHandler? handler = null)
 
     public void Dispose() => _channel.Dispose();
 
+    private static string ServiceOf(string name) => name switch
+    {
+        "Lock" => "v3lockpb.Lock",
+        "Election" => "v3electionpb.Election",
+        "Health" => "grpc.health.v1.Health",
+        _ => $"etcdserverpb.{name}",
+    };
+
     private static Method<IMessage, T> MethodOf<T>(MethodType type, string name)
         where T : class, IMessage<T>, new() => new(
-        type, $"etcdserverpb.{name.Split('/')[0]}", name.Split('/')[1],
+        type, ServiceOf(name.Split('/')[0]), name.Split('/')[1],
         Marshallers.Create<IMessage>(request => request.ToByteArray(), _ => throw new NotSupportedException()),
         Marshallers.Create(_ => throw new NotSupportedException(), new MessageParser<T>(() => new T()).ParseFrom));
 }
@@ -119,6 +127,8 @@ internal sealed class EtcdStream<T>(AsyncDuplexStreamingCall<IMessage, T> call) 
 {
     /// <summary>A write to a call that has ended fails with any status. The true one comes from <see cref="NextAsync"/>.</summary>
     public async Task SendAsync(IMessage request) => await call.RequestStream.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    public Task CompleteAsync() => call.RequestStream.CompleteAsync();
 
     public async Task<T> NextAsync() => await call.ResponseStream.MoveNext() ? call.ResponseStream.Current : throw new EndOfStreamException();
 

@@ -141,6 +141,12 @@ internal sealed class EtcdDataTests
         (await http.SendAsync("POST /v3/kv/range", """{"key":"Z3c=","sort_order":"UP"}""")).Expect(400);
         (await http.SendAsync("GET /version")).Expect(200)["etcdserver"].ShouldBe("3.5.16");
         (await http.SendAsync("GET /health")).Expect(200)["health"].ShouldBe("true");
+        (await http.SendAsync("GET /livez")).Expect(200).Text.ShouldBe("ok\n");
+        (await http.SendAsync("GET /readyz?verbose")).Expect(200).Text.ShouldBe("[+]serializable_read ok\n[+]linearizable_read ok\nok\n");
+        using var health = _etcd.Open<HealthCheckResponse>("Health/Watch");
+        await health.SendAsync(new HealthCheckRequest());
+        (await health.NextAsync()).Status.ShouldBe(HealthCheckResponse.Types.Status.Serving);
+        (await RefusalOf(_etcd.CallAsync<HealthCheckResponse>("Health/Check", new HealthCheckRequest { Service = "x" }))).ShouldStartWith("NotFound");
         (await http.SendAsync("POST /v3/kv/put", """{"key":"Z3c="}""", "Origin: http://example.org")).Expect(403);
     }
 

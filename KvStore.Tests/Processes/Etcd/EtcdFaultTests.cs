@@ -55,6 +55,9 @@ internal sealed class EtcdFaultTests
         (await etcd.SendAsync(new RangeRequest(Range("k")) { Serializable = true })).Kvs.Single().Value.ShouldBe(Bytes("1"));
         (await http.SendAsync("GET /health")).Expect(503);
         (await http.SendAsync("GET /health?exclude=NOSPACE&serializable=true")).Expect(200);
+        (await http.SendAsync("GET /readyz")).Expect(503).Text.ShouldContain("[-]linearizable_read failed: etcdserver: no leader");
+        foreach (var path in (string[])["/livez", "/readyz?exclude=linearizable_read"]) (await http.SendAsync($"GET {path}")).Expect(200);
+        (await etcd.CallAsync<HealthCheckResponse>("Health/Check", new HealthCheckRequest())).Status.ShouldBe(HealthCheckResponse.Types.Status.NotServing);
     }
 
     [Test]

@@ -55,7 +55,7 @@ internal sealed class EtcdLimitTests
     public async Task Many_large_responses_at_once()
     {
         for (var i = 0; i < 20; i++) await _etcd.PutAsync($"large/{i:D2}", new string('x', 1 << 20));
-        (await RefusalOf(_etcd.SendAsync(Range("large/*")))).ShouldContain("read the range in pages");
+        (await RefusalOf(_etcd.SendAsync(new RangeRequest(Range("large/*")) { SortOrder = SortOrder.Descend }))).ShouldContain("read the range in pages");
         using var http = new ApiClient(_cluster.EtcdUrl(0));
         var json = JsonFormatter.Default.Format(Range("large/0*"));
         var replies = await Task.WhenAll(Enumerable.Range(0, 60).Select(async _ => (await http.SendAsync("POST /v3/kv/range", json)).Status));
@@ -93,11 +93,30 @@ internal sealed class EtcdLimitTests
     }
 
     [Test]
-    public async Task A_deletion_of_too_many_keys()
+    public async Task The_largest_deletion_reaches_a_watch_in_one_response_and_one_more_key_is_refused()
     {
-        for (var i = 0; i < 11; i++) await _etcd.SendAsync(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(n => Op(Put($"many/{i:x}/{n}"))) } });
+        await FillAsync("many/", 100_001, valueBytes: 200);
         (await RefusalOf(_etcd.SendAsync(Delete("many/*")))).ShouldContain("request is too large");
-        (await _etcd.SendAsync(Range("many/*"))).Count.ShouldBe(1100);
+        (await _etcd.SendAsync(Delete("many/000000"))).Deleted.ShouldBe(1);
+        using var watch = (await _etcd.WatchAsync(new WatchCreateRequest(Watch("many/*")) { PrevKv = true })).Stream;
+        var deleted = await _etcd.SendAsync(Delete("many/*"));
+        deleted.Deleted.ShouldBe(100_000);
+        using var late = (await _etcd.WatchAsync(new WatchCreateRequest(Watch("many/*", deleted.Header.Revision)) { PrevKv = true })).Stream;
+        foreach (var stream in new[] { watch, late }) (await stream.NextAsync()).Events.Count(change => change.PrevKv.Value.Length == 200).ShouldBe(100_000);
+    }
+
+    [Test]
+    public async Task A_range_of_256_MiB_passes_through_grpc_and_the_gateway()
+    {
+        await FillAsync("wide/", 2_700, valueBytes: 100_000);
+        using var other = _cluster.Etcd((await _cluster.EtcdPrimaryAsync() + 1) % 3);
+        var all = await other.SendAsync(Range("wide/*"));
+        all.Kvs.Select(record => (record.Key.ToStringUtf8(), record.Value.Length)).ShouldBe(Enumerable.Range(0, 2_700).Select(n => ($"wide/{n:D6}", 100_000)));
+
+        using var http = new ApiClient(_cluster.EtcdUrl(0));
+        var reply = await http.SendAsync("POST /v3/kv/range", JsonFormatter.Default.Format(new RangeRequest(Range("wide/*")) { Limit = 200 }));
+        var page = RangeResponse.Parser.ParseJson(reply.Expect(200).Text);
+        (page.More, page.Count, page.Kvs.SequenceEqual(all.Kvs.Take(200))).ShouldBe((true, 2_700, true));
     }
 
     [Test]
@@ -137,5 +156,12 @@ internal sealed class EtcdLimitTests
                 if (created.Canceled) throw new RpcException(new Status(StatusCode.ResourceExhausted, created.CancelReason));
             }
         }
+    }
+
+    private async Task FillAsync(string prefix, int count, int valueBytes)
+    {
+        var value = new string('x', valueBytes);
+        foreach (var some in Enumerable.Range(0, count).Chunk(Math.Min(128, (1 << 20) / valueBytes)))
+            await _etcd.SendAsync(new TxnRequest { Success = { some.Select(n => Op(Put($"{prefix}{n:D6}", value))) } });
     }
 }

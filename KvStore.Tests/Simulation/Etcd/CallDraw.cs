@@ -11,6 +11,9 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// <param name="valueBytes">Some values are padded up to this length.</param>
 internal sealed class CallDraw(Prng random, ObservedEtcdCalls history, int valueBytes)
 {
+    /// <summary>Whether a range may name a past revision. The model knows no rows that leave by age.</summary>
+    public bool ReadsPast { get; init; } = true;
+
     private readonly int _keysPerPrefix = random.Next(2, 6);
 
     /// <summary>The last record that a client was shown of each key, so that comparisons often hold.</summary>
@@ -56,7 +59,7 @@ internal sealed class CallDraw(Prng random, ObservedEtcdCalls history, int value
         {
             Key = key,
             RangeEnd = end,
-            Revision = random.Chance(1, 4) ? Revision() : 0,
+            Revision = random.Chance(1, 4) && ReadsPast ? Revision() : 0,
             Limit = random.Chance(1, 6) ? random.Next(1, 4) : 0,
             KeysOnly = random.Chance(1, 10),
             CountOnly = random.Chance(1, 10),

@@ -31,6 +31,9 @@ internal sealed class EtcdChecker(SimCluster cluster)
 
     private List<KvNode> Holders => [.. cluster.Running.Where(node => node.Replicas.Any(replica => replica.Id == Partition))];
 
+    /// <summary>Whether rows leave by age during a run.</summary>
+    public static bool HasShortHistory(SimCluster cluster) => cluster.Options.EtcdHistoryMs < HistoryRow.SlotMs;
+
     /// <summary>Runs the world until the watchers have caught up, and checks then.</summary>
     /// <param name="isFaultless">Whether every call must have been served.</param>
     public List<Violation> Check(IReadOnlyList<SimHistoryWatcher> followers, bool isFaultless)
@@ -40,7 +43,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
         var newest = Holders.MaxBy(node => node.Storage.Find(Partition)!.Applied.Index)!;
 
         // Wrong clocks that outvote the right ones can move log time so far that rows expire. Then there is no order to compare with.
-        if (newest.Storage.Find(Partition)!.Applied.TimeMs >= _beganMs + HistoryRow.RetentionMs) return [];
+        if (newest.Storage.Find(Partition)!.Applied.TimeMs >= _beganMs + HistoryRow.SlotMs) return [];
         var order = new SerialOrder();
         if (ReadRows(newest, order) is { } broken) return [new Violation("etcd-rows", broken)];
         var authors = new RowAuthors(History, order);
@@ -51,7 +54,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
             .. As("etcd-order", authors.RealTimeProblems()),
             .. As("etcd-responses", authors.PlaceErrors()),
             .. As("etcd-leases", new EtcdLeaseCheck(History, order, authors).Problems(LeasesOn(newest))),
-            .. As("etcd-watch", History.Pages.Select(new HistoryPageCheck(History, order).Problem)),
+            .. As("etcd-watch", History.Pages.Select(new HistoryPageCheck(History, order, HasShortHistory(cluster)).Problem)),
             .. As("etcd-watch", [hasCaughtUp ? null : $"at rest at revision {revision}, a watcher waits for {followers.Min(follower => follower.Next)}"]),
             .. As("etcd-state", Holders.Select(node => StateProblem(node, order))),
             .. As("service", isFaultless ? ServiceProblems() : []),
@@ -88,7 +91,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
         for (var history = new HistoryView(view, mayWait: true); order.Last < history.Revision;)
         {
             var next = order.Last + 1;
-            var row = history.RowOf(next)?.Changes ?? (next < history.Compacted ? Rows.Find(next) : null);
+            var row = RowRecorder.Read(history, next) ?? (next < history.Compacted || HasShortHistory(cluster) ? Rows.Find(next) : null);
             if ((row is null ? $"row {next} is missing" : order.Add(row)) is { } problem) return problem;
         }
 

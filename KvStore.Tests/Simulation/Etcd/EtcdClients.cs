@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Etcd.Concurrency;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Coordination;
@@ -13,12 +14,14 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// <param name="valueBytes">Some values are up to this long.</param>
 internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history, Prng random, int valueBytes)
 {
-    private readonly CallDraw _draw = new(random.Fork(), history, valueBytes);
+    private readonly CallDraw _draw = new(random.Fork(), history, valueBytes) { ReadsPast = !EtcdChecker.HasShortHistory(cluster) };
+    private readonly QueueCalls _lock = new(CallDraw.Bytes("lock"));
     private readonly List<SimHistoryWatcher> _followers = [];
 
     /// <summary>The leases whose grants were acknowledged. No id is granted twice.</summary>
     private readonly List<long> _leases = [];
     private long _lastLease;
+    private long _lastRareRevision = 1;
     private ulong _lastIndex = 1;
     private bool _isEnabled;
     private bool _isStopped;
@@ -79,6 +82,9 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
             Grant(NewCaller());
         }
 
+        FillAndDelete(NewCaller());
+        WriteRarely(NewCaller());
+        Resume(NewCaller());
         Follow(EtcdKeys.All, from: 1, busyMs: 0);
         FollowSome();
     }
@@ -87,7 +93,7 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
     private void Burst(EtcdCaller caller, int thinkMs) => After(2 * thinkMs, () =>
     {
         for (var left = random.Next(1, 9); left > 0; left--) After(random.Chance(1, 2) ? 1 : 10, () => Request(caller));
-        if (random.Chance(1, 20))
+        if (random.Chance(1, 20) && _draw.ReadsPast)
             for (var i = 0; i < 2; i++) Call(caller, new EtcdCall { Compact = new CompactionRequest { Revision = _draw.Revision() } });
         Burst(caller, thinkMs);
     });
@@ -106,7 +112,7 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
             case < 16: Call(caller, new EtcdCall { Txn = _draw.ValidTxn(lease) }, lease); break;
             case < 18: caller.Write(node, WriteMode.Strong, [.. Enumerable.Range(0, random.Next(1, 4)).Select(_ => _draw.PutOrDelete())]); break;
             case < 21: caller.Write(node, WriteMode.Fast, _draw.PutOrDelete()); break;
-            case 21: caller.Read(node, PastRequest()); break;
+            case 21 when _draw.ReadsPast: caller.Read(node, PastRequest()); break;
             case 22: Call(caller, new EtcdCall { Put = new PutRequest(_draw.Put(_draw.Key())) { IgnoreLease = true } }); break;
             default: Call(caller, lease == 0 ? new EtcdCall { Enable = new EmptyRequest() } : TimeToLive(lease), lease); break;
         }
@@ -134,12 +140,54 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
             After(2, () => Call(caller, new EtcdCall { Txn = _draw.Swap([.. new[] { _draw.Key(), _draw.Key() }.Distinct()]) }));
         });
 
+    /// <summary>Deletes more keys under "e" than an entry lists, while other calls read and write one of them.</summary>
+    private void FillAndDelete(EtcdCaller caller) => After(4_000, () =>
+    {
+        var puts = Enumerable.Range(0, random.Next(8, 40)).Select(n => CallDraw.Op(new PutRequest(_draw.Put(CallDraw.Bytes($"e{n}"))) { PrevKv = false }));
+        Call(caller, new EtcdCall { Txn = new TxnRequest { Success = { puts } } }, ended: _ =>
+        {
+            Call(caller, new EtcdCall { DeleteRange = new DeleteRangeRequest { Key = CallDraw.Bytes("e"), RangeEnd = CallDraw.Bytes("f") } });
+            for (var i = 0; i < 3; i++) After(15, () => Call(caller, new EtcdCall { Put = _draw.Put(CallDraw.Bytes($"e{random.Next(8)}")) }));
+        });
+        FillAndDelete(caller);
+    });
+
+    /// <summary>The keys under "Q" lie before all others, so no open range reaches them.</summary>
+    private void WriteRarely(EtcdCaller caller) => After(5_000, () =>
+    {
+        var key = CallDraw.Bytes($"Q{random.Next(3)}");
+        Call(caller, random.Chance(2, 3) ? new EtcdCall { Put = _draw.Put(key) } : new EtcdCall { DeleteRange = new DeleteRangeRequest { Key = key } });
+        WriteRarely(caller);
+    });
+
+    /// <summary>A watch of those keys returns after a long time.</summary>
+    private void Resume(EtcdCaller caller) => After(500, () =>
+    {
+        var keys = random.Chance(1, 2) ? EtcdKeys.RangeOf("Q"u8, "R"u8) : EtcdKeys.RangeOf(CallDraw.Bytes($"Q{random.Next(4)}").Span);
+        var from = random.Chance(1, 3) ? _lastRareRevision : 1 + random.Next((int)history.Known.Revision);
+        caller.Read(caller.Link.AnyNode(), new HistoryRequest(keys, from));
+        Resume(caller);
+    });
+
+    /// <summary>Makes the calls of the Lock and Election services. The model says who the owner is at each revision.</summary>
+    private void Campaign(EtcdCaller caller, long lease) => Call(caller, _lock.Enter(lease, _draw.Put(_draw.Key()).Value), lease, seen =>
+    {
+        if (seen.Response is TxnResponse entered) AwaitTurn(caller, _lock.PlaceIn(entered, out _));
+    });
+
+    private void AwaitTurn(EtcdCaller caller, LeaderKey place) => After(300, () => Call(caller, _lock.ReadPredecessor(place), ended: seen =>
+    {
+        if (seen.Response is TxnResponse { Responses: [{ ResponseRange.Kvs: [] }] }) After(1_500, () => Call(caller, QueueCalls.Leave(place)));
+        else if (seen.Response is not TxnResponse { Succeeded: false }) AwaitTurn(caller, place);
+    }));
+
     private void Grant(EtcdCaller caller) => After(2_000, () =>
     {
         var lease = ++_lastLease;
         Call(caller, new EtcdCall { LeaseGrant = new LeaseGrantRequest { ID = lease, TTL = random.Next(2, 5) } }, lease, seen =>
         {
             if (seen.Response is not null) _leases.Add(lease);
+            if (seen.Response is not null) Campaign(caller, lease);
             if (seen.Response is not null) Hold(caller, lease);
             else Grant(caller);
         });
@@ -179,6 +227,7 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
     {
         if (change.Record.Revision.Index < _lastIndex) return;
         _lastIndex = change.Record.Revision.Index;
+        if (change.Key[EtcdKeys.Prefix.Length] == 'Q') _lastRareRevision = change.Record.ModRevision;
         _draw.OnShown(change.Record.IsDeletion ? new KeyValue { Key = KeyValues.KeyOf(change.Key) } : KeyValues.Of(change.Key, change.Record));
     }
 }

@@ -10,7 +10,7 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// <param name="UsesLease">Whether it has needed its lease to exist.</param>
 internal sealed record ModelResult(IMessage? Response, string? Error, List<RowChange> Changes, bool UsesLease);
 
-/// <summary>One call by etcd's rules, without the product's code. It knows only the options that <see cref="CallDraw"/> draws.</summary>
+/// <summary>One call by etcd's rules, without the product's code. It knows only the options that <see cref="EtcdClients"/> use.</summary>
 internal sealed class EtcdModel
 {
     public const string LeaseNotFound = "etcdserver: requested lease not found";
@@ -126,12 +126,16 @@ internal sealed class EtcdModel
     private RangeResponse Range(RangeRequest range)
     {
         var found = Within(range.Revision > 0 ? _order.StateAt(range.Revision) : _records, range.Key, range.RangeEnd);
+        var count = found.Count;
+        if (range.MaxCreateRevision > 0) found.RemoveAll(record => record.CreateRevision > range.MaxCreateRevision);
+        if (range.SortTarget == SortTarget.Create)
+            found = [.. found.OrderBy(record => range.SortOrder == SortOrder.Descend ? -record.CreateRevision : record.CreateRevision)];
         var shown = range.CountOnly ? 0 : range.Limit > 0 ? (int)range.Limit : found.Count;
         return new RangeResponse
         {
             Header = Header,
             Kvs = { found.Take(shown).Select(record => range.KeysOnly ? new KeyValue(record) { Value = ByteString.Empty } : record) },
-            Count = found.Count,
+            Count = count,
             More = !range.CountOnly && found.Count > shown,
         };
     }

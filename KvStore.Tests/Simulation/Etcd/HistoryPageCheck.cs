@@ -8,7 +8,8 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// Each page has exactly the changes of the final history from its request to its end. A watcher asks where its last page has ended, so it misses and repeats
 /// nothing, and all watchers see the same.
 /// </summary>
-internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder order)
+/// <param name="isShort">Whether rows leave by age, too.</param>
+internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder order, bool isShort)
 {
     public string? Problem(SeenPage page)
     {
@@ -25,16 +26,22 @@ internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder or
         if (!isEndRight) return $"the next revision is wrong in {page}";
         var due = reply.Oldest != 0 ? [] : request.IsAt ? RecordAt(request.Keys, Math.Min(from, reply.Current)) : Changes(request.Keys, from, reply.Next);
         var shown = reply.Changes.Select(RowChange.Of).ToList();
+        if (isShort && shown is [{ Previous: null } first, ..] && first.Record.ModRevision == from && !shown.SequenceEqual(due) && reply.Next > from)
+            due = [.. Rebuilt(due.TakeWhile(change => change.Record.ModRevision == from)), .. due.SkipWhile(change => change.Record.ModRevision == from)];
         var same = shown.Zip(due).TakeWhile(pair => pair.First == pair.Second).Count();
         return same == Math.Max(shown.Count, due.Count) ? null
             : $"{page} has {RowChange.Show(shown.Skip(same).Take(1))} where the history has {RowChange.Show(due.Skip(same).Take(1))}";
     }
 
+    /// <summary>The changes of a dropped row, as the records give them: the last one of each key, without its previous record.</summary>
+    private static IEnumerable<RowChange> Rebuilt(IEnumerable<RowChange> row) => row
+        .GroupBy(change => change.Record.Key.ToStringUtf8()).OrderBy(key => key.Key, StringComparer.Ordinal).Select(key => key.Last() with { Previous = null });
+
     /// <summary>Only compacted rows may be gone. A log index between two rows needs the earlier one, too.</summary>
     private bool IsCompacted(HistoryRequest request, HistoryReply reply, long from)
     {
         var needed = request.IsLogIndex ? order.RevisionAfter((ulong)request.Revision) : from;
-        return needed < reply.Oldest && reply.Oldest <= reply.Compacted && reply.Changes.Count == 0
+        return needed < reply.Oldest && reply.Oldest <= (isShort ? reply.Current : reply.Compacted) && reply.Changes.Count == 0
             && (request.IsLogIndex || (!request.IsAt && reply.Next == from));
     }
 

@@ -15,6 +15,15 @@ internal sealed class RowRecorder(SimCluster cluster)
 
     public List<HistoryChange>? Find(long revision) => _rows.GetValueOrDefault(revision);
 
+    /// <summary>Returns the changes of all parts of a row, or null if it is gone.</summary>
+    public static List<HistoryChange>? Read(HistoryView history, long revision)
+    {
+        var changes = new List<HistoryChange>();
+        var rows = new RowCursor(history, revision);
+        while (rows.MoveNext() && rows.Revision == revision) changes.AddRange(rows.ChangesIn(EtcdKeys.All));
+        return rows.Revision > revision ? changes : null;
+    }
+
     public void Record()
     {
         cluster.World.After(IntervalNs, Record);
@@ -26,7 +35,7 @@ internal sealed class RowRecorder(SimCluster cluster)
             {
                 using var view = store.PinBoth();
                 var history = new HistoryView(view, mayWait: true);
-                while (_rows.Count < history.Revision && history.RowOf(_rows.Count + 1)?.Changes is { } row) _rows[_rows.Count + 1] = row;
+                while (_rows.Count < history.Revision && Read(history, _rows.Count + 1) is { } row) _rows[_rows.Count + 1] = row;
                 if (_rows.Count == history.Revision) _seen = store.Applied.Index;
             }
             catch (IOException)

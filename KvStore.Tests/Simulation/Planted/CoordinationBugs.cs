@@ -52,7 +52,7 @@ internal static class CoordinationBugs
             Story = "Throttled_writes_cost_no_lock",
         },
         new("revoke-deletes-detached", "a revocation deletes only the keys that are still attached",
-            new PlantedEdit(Machine + "PlannedLease.cs", "Keys.Where(IsAttached)", "Keys")),
+            new PlantedEdit(Machine + "PlannedLease.cs", "listed.Where(IsAttached)", "listed")),
         new("revoke-ignores-its-batch", "a revocation leaves a key that its own batch has detached",
             new PlantedEdit(
                 Machine + "PlannedRecords.cs",

@@ -100,6 +100,7 @@ internal sealed record Scenario
             Operations = DrawOperations(random),
             Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
+        if (scenario.HasEtcd && seed % 3 == 0) scenario = scenario with { Options = scenario.Options with { EtcdHistoryMs = 2_000 } };
         return SlowPlan.IsFor(seed) ? SlowPlan.ApplyTo(scenario, random.Fork()) : scenario;
     }
 

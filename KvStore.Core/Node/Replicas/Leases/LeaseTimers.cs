@@ -23,10 +23,11 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     private const long LongestTickNs = 5 * SecondNs / 2;
 
     /// <summary>Many leases may expire together, and clients must get their turn in between.</summary>
-    private const int RevocationsPerTick = 256;
+    private const int RevocationsPerTick = 1_000;
 
     private readonly Dictionary<ulong, Timer> _timers = [];
-    private LeaseQuota _quota = new();
+    private LeaseQuota _quota = new(Limits.LeasesPerPartition);
+    private LeaseQuota _etcdQuota = new(LeaseQuota.EtcdLeases);
 
     /// <summary>The leases that were revoked while the store is being scanned. Null if it is not.</summary>
     private HashSet<ulong>? _revokedDuringScan;
@@ -57,11 +58,11 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     /// <summary>Refuses a grant beyond the <see cref="LeaseQuota"/>. Grants that are not applied yet do not count.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
     {
-        if (!_quota.IsFull) return null;
+        if (!_quota.IsFull && !_etcdQuota.IsFull) return null;
         foreach (var operation in EntryOperations.Of(write.Payload))
         {
             if (operation.Kind != WriteKind.Grant || _timers.ContainsKey(operation.Lease)) continue;
-            if (!_quota.Admits(Encoding.ASCII.GetString(operation.Owner))) return WriteVerdict.TooManyLeases;
+            if (!QuotaOf(operation.Key).Admits(Encoding.ASCII.GetString(operation.Owner))) return WriteVerdict.TooManyLeases;
         }
 
         return null;
@@ -81,7 +82,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     public void Reset()
     {
         _timers.Clear();
-        _quota = new LeaseQuota();
+        (_quota, _etcdQuota) = (new LeaseQuota(Limits.LeasesPerPartition), new LeaseQuota(LeaseQuota.EtcdLeases));
         (_isComplete, _revokedDuringScan) = (false, null);
         Report(0);
     }
@@ -102,18 +103,20 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         if (nowNs >= _nextDueNs && nowNs - sinceNs >= GraceNs) RevokeExpired(nowNs);
     }
 
+    private LeaseQuota QuotaOf(ReadOnlySpan<byte> name) => name.SequenceEqual(EtcdKeys.Prefix) ? _etcdQuota : _quota;
+
     /// <summary>The time of the slice is not used, because the entry may have arrived after the slice began.</summary>
     private void Start(Lease lease)
     {
         Stop(lease.Id);
-        _quota.Add(lease.Owner, 1);
+        QuotaOf(lease.Name).Add(lease.Owner, 1);
         var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
         _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
     }
 
     private void Stop(ulong id)
     {
-        if (_timers.Remove(id, out var timer)) _quota.Add(timer.Lease.Owner, -1);
+        if (_timers.Remove(id, out var timer)) QuotaOf(timer.Lease.Name).Add(timer.Lease.Owner, -1);
     }
 
     private void RevokeExpired(long nowNs)
@@ -168,7 +171,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     private void Report(int leases)
     {
         if (leases == _reported) return;
-        replica.Status.Usage.Leases = _quota.Usage;
+        replica.Status.Usage.Leases = _quota.Usage ?? _etcdQuota.Usage;
         Interlocked.Add(ref shard.Context.Counters.Leases, leases - _reported);
         _reported = leases;
     }

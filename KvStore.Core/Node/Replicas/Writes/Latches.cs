@@ -19,7 +19,8 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// different keys share their syncs.
 /// </para>
 /// <para>
-/// The end of a lease counts as a write to all etcd keys. A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
+/// The end of a lease and the deletion of a range count as writes to all etcd keys.
+/// A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
 /// A latch also waits for each system write in the log, because every call may read the revision of the last compaction. Otherwise a compaction at 2 would
 /// follow one at 4 that is not applied yet, and undo it.
 /// </para>
@@ -100,7 +101,11 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     private static bool Conflicts(ReadOnlySpan<byte> write, Latch latch)
     {
         foreach (var operation in EntryOperations.Of(write))
-            if (operation.Kind == WriteKind.Revoke || (ChangesKey(operation) && latch.Contains(operation.Key))) return true;
+        {
+            if (operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange) return true;
+            if (ChangesKey(operation) && latch.Contains(operation.Key)) return true;
+        }
+
         return false;
     }
 

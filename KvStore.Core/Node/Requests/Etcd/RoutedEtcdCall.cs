@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests.Routing;
@@ -33,7 +34,11 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     /// <summary>A call with more ranges is too much work for the shard's thread.</summary>
     private const int MaxRangesNow = 16;
 
+    /// <summary>A call that has read more records begins again on a thread for long scans.</summary>
+    private const int MaxShortScanRecords = 2_048;
+
     private CallInputs _inputs;
+    private bool _isLong;
     private CallResult? _result;
 
     /// <summary>The etcd revision of the state that the function has read.</summary>
@@ -65,7 +70,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     public override void ServeWithoutLeader()
     {
-        _inputs = new CallInputs(IsLate);
+        _inputs = new CallInputs(Check);
         ComputeOnWorker(null);
     }
 
@@ -79,7 +84,14 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     public override void Complete(PendingWrite write, in WriteEnd end)
     {
         Release(write.Latch);
-        base.Complete(write, end);
+        if (end.Verdict != WriteVerdict.TooManyLeases)
+        {
+            base.Complete(write, end);
+            return;
+        }
+
+        write.Release();
+        Refuse(new EtcdException(GrpcCode.ResourceExhausted, $"kvd: there are {LeaseQuota.EtcdLeases} leases, which is the limit: revoke unused ones"));
     }
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => EtcdEvaluator.WithoutState(call) is { } result
@@ -100,18 +112,30 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             OperationFailure.LeaseGone => EtcdException.LeaseNotFound,
             OperationFailure.LeaseExists => EtcdException.Of(GrpcCode.FailedPrecondition, "lease already exists"),
-            OperationFailure.LeaseFull => new EtcdException(
-                GrpcCode.ResourceExhausted, $"kvd: a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
+            OperationFailure.LeaseFull => Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention
+                ? EtcdException.NeedsUpgrade($"a lease with more than {Limits.LeaseKeys} keys, or with {Limits.LeaseKeyBytes >> 10} KiB of them,")
+                : new EtcdException(GrpcCode.ResourceExhausted, "kvd: the lease has no room for more keys: grant another lease"),
             _ => throw new InvalidOperationException($"the batch of an etcd call cannot fail with {end.Failure}"),
         });
     }
 
     private bool IsLate() => Coordinator.ThisNode.NowNs >= DeadlineNs || IsPointless;
 
+    private void Check(long records)
+    {
+        if (IsLate()) throw EtcdException.TimedOut;
+        if (records > MaxShortScanRecords && !_isLong) throw new LongScanException();
+    }
+
     private void OnConfirmed(Replica replica)
     {
+        var topology = Coordinator.ThisNode.Topology;
         _inputs = new CallInputs(
-            IsLate, call.LeaseTimeToLive is { } lease ? replica.Leases.RemainingMs((ulong)lease.ID) : null, call.Status is null ? null : StatusOf(replica));
+            Check, call.LeaseTimeToLive is { } lease ? replica.Leases.RemainingMs((ulong)lease.ID) : null, call.Status is null ? null : StatusOf(replica))
+        {
+            Counts = Coordinator.RangeCounts,
+            FirstRevision = topology.Level.Number < FeatureLevel.Retention ? null : topology.Restore.FirstEtcdRevision,
+        };
         if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
         {
             Compute(null, mayWait: false);
@@ -138,7 +162,8 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     private void ComputeOnWorker(Latch? latch)
     {
-        if (Coordinator.ThisNode.Scans.TryPost(Client, 0, () => Compute(latch, mayWait: true), DeadlineNs)) return;
+        var workers = _isLong ? Coordinator.ThisNode.LongScans : Coordinator.ThisNode.Scans;
+        if (workers.TryPost(Client, 0, () => Compute(latch, mayWait: true), DeadlineNs)) return;
         Release(latch);
         EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
     }
@@ -187,13 +212,19 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             return null;
         }
+        catch (LongScanException)
+        {
+            _isLong = true;
+            return null;
+        }
     }
 
     private bool TryLog(CallResult result, Latch? latch)
     {
         _result = result;
         var (policies, owner) = (Coordinator.ThisNode.Topology.Histories, call.LeaseGrant is null ? null : Author?.TokenName);
-        var hasHistory = !policies.IsEmpty && Array.Exists(result.Writes, operation => policies.Find(operation.Key.Span) is not null);
+        var hasHistory = !policies.IsEmpty && Array.Exists(
+            result.Writes, operation => operation.Kind == WriteOperationView.DeleteRange || policies.Find(operation.Key.Span) is not null);
         var note = hasHistory ? new HistoryNote(Author ?? Author.Unknown).Encode() : [];
         var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
         write.Latch = latch;
@@ -217,7 +248,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
             MemberId = call.MemberId,
             Revision = Math.Max(revision, HistoryRow.FirstRevision),
             RaftTerm = term,
-        }));
+        }), result.Rest);
         Send(reply, KvError.None, result.Writes.Length > 0 ? Outcome.Applied : Outcome.None);
     }
 
@@ -233,4 +264,6 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         End(new Answer(check.MayWrite ? FrameType.EtcdWriteReply : FrameType.EtcdReadReply, reply.Written), error, outcome);
         SpareBuffers.Return(reply);
     }
+
+    private sealed class LongScanException : Exception;
 }

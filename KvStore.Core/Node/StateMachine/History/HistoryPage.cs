@@ -1,5 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine.History;
 
@@ -21,9 +22,9 @@ internal static class HistoryPage
         {
             // If the row before is gone, the index may lie before that one, too.
             var index = (ulong)revision;
-            var later = history.FirstRow(row => row.Index.Value >= index);
-            var isExact = later <= history.Revision && history.RowOf(later)!.Index.Value == index;
-            if (!isExact && history.RowOf(later - 1) is null) return reply with { Oldest = later };
+            var later = history.FirstRowFrom(index);
+            var isExact = later <= history.Revision && history.IndexOf(later) == index;
+            if (!isExact && history.IndexOf(later - 1) is null) return reply with { Oldest = later };
             revision = request.IsAt && !isExact ? later - 1 : later;
         }
 
@@ -32,22 +33,32 @@ internal static class HistoryPage
 
     private static HistoryReply ChangesFrom(HistoryView history, HistoryRequest request, long next, HistoryReply reply)
     {
+        if (next == history.Floor) next++;
+        var mayResume = next >= reply.Compacted && next <= history.Revision && request.Part is (null or 0);
+        if (mayResume && request.Keys.IsKey && history.Find(request.Keys.Start.Span, withValue: false)?.ModRevision < next) return reply;
+
         var changes = new List<HistoryChange>();
-        for (var (kept, read) = (0, 0); next <= history.Revision && kept < PageBytes && read < MaxReadBytes; next++)
+        var rows = new RowCursor(history, next, request.Part ?? 0);
+        for (var (kept, read) = (0, 0); rows.MoveNext();)
         {
-            if (history.RowOf(next)?.Changes is not { } row)
-                return read > 0 ? reply with { Next = next, Changes = changes } : reply with { Next = next, Oldest = OldestAfter(history, next) };
-            read++;
-            foreach (var change in row)
+            if (rows.Part == 0 && read > 0 && (rows.Parts > 1 || kept >= PageBytes || read >= MaxReadBytes))
+                return reply with { Next = rows.Revision, Changes = changes };
+            read += rows.Bytes;
+            foreach (var change in rows.ChangesIn(request.Keys))
             {
-                read += change.Size;
-                if (!request.Keys.Contains(change.Key)) continue;
                 changes.Add(change);
                 kept += change.Size;
             }
+
+            if (rows.Parts == 1) continue;
+            var isLast = rows.Part == rows.Parts - 1;
+            if (request.Part is null && kept > HistoryRow.MaxPartBytes) return reply with { Next = next, Oldest = next + 1 };
+            if (isLast || request.Part is not null) return reply with { Next = isLast ? next + 1 : next, Changes = changes };
         }
 
-        return reply with { Next = next, Changes = changes };
+        if (!rows.IsAtGap || rows.Revision > next) return reply with { Next = rows.Revision, Changes = changes };
+        var oldest = OldestAfter(history, next);
+        return (mayResume ? WatchResume.Try(history, request.Keys, next, oldest, reply) : null) ?? reply with { Next = next, Oldest = oldest };
     }
 
     private static HistoryReply RecordAt(HistoryView history, byte[] key, long revision, HistoryReply reply)
@@ -55,13 +66,14 @@ internal static class HistoryPage
         reply = reply with { Next = Math.Min(revision, long.MaxValue - 1) + 1 };
         if (revision < reply.Compacted) return reply with { Oldest = reply.Compacted };
         var record = history.Find(key, withValue: true);
-        for (var later = reply.Next; later <= history.Revision && !(record?.ModRevision <= revision); later++)
+        if (!(record?.ModRevision <= revision))
         {
-            if (history.RowOf(later)?.Changes is not { } row) return reply with { Oldest = OldestAfter(history, later) - 1 };
-            if (row.Find(change => change.Key.AsSpan().SequenceEqual(key)) is not { } first) continue;
-            if (first.Previous is { Value: null }) return reply with { Oldest = later };
-            record = first.Previous;
-            break;
+            var (keys, first) = (KeyRange.OfKey(key), (HistoryChange?)null);
+            var rows = new RowCursor(history, reply.Next);
+            while (first is null && rows.MoveNext()) first = rows.ChangesIn(keys).FirstOrDefault();
+            if (first is null && rows.IsAtGap) return reply with { Oldest = OldestAfter(history, rows.Revision) - 1 };
+            if (first?.Previous is { Value: null }) return reply with { Oldest = rows.Revision };
+            if (first is not null) record = first.Previous;
         }
 
         return record is null ? reply : reply with { Changes = [new HistoryChange(key, record, Previous: null)] };

@@ -12,20 +12,27 @@ namespace KvStore.Core.Node.StateMachine.History;
 /// <code>u64 log index, u8 1 = complete, then each change</code>
 /// </summary>
 /// <remarks>
-/// The newest row is the system record 'h', which never expires. History is on as soon as that record exists. The next change moves the row to one of
-/// <see cref="Slots"/> keys, where it stays for <see cref="RetentionMs"/>, until the slot is used again, or until a
-/// <see cref="HistoryTrimEntry"/> drops it. So a watch can begin at the current revision however old that is.
-/// The header of each record has its revision as <see cref="KeyRevisions.Mod"/>.
+/// History is on as soon as the system record 'h' exists. At feature level 3, that is a <see cref="RevisionState"/>. A row then
+/// has one record for each of its parts, until a <see cref="HistoryTrimEntry"/> drops it. Below that level, 'h' is the newest
+/// row. The next change moves it to one of <see cref="Slots"/> keys, where it expires after <see cref="SlotMs"/>.
 /// </remarks>
 /// <param name="Changes">Null if they were too large to keep. The history then does not reach back beyond this row.</param>
 internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
 {
     public const int Slots = 100_000;
 
-    public const long RetentionMs = 3_600_000;
+    public const long SlotMs = 3_600_000;
 
     /// <summary>The revision of an empty keyspace, as in etcd. Records from before the history count as written by it.</summary>
     public const long FirstRevision = 1;
+
+    /// <summary>A part and the changes before it must fit into one reply.</summary>
+    public const int MaxPartBytes = 12 << 20;
+
+    public const int KeyBytes = 1 + sizeof(long) + sizeof(ushort);
+
+    /// <summary>Only a part with a single change is larger.</summary>
+    private const int UsualPartBytes = 1 << 20;
 
     public static byte[] NewestKey { get; } = "h"u8.ToArray();
 
@@ -34,12 +41,27 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
 
     public static HistoryRow First { get; } = new(LogIndex.Zero, []);
 
-    public static byte[] KeyOf(long revision)
+    public static byte[] KeyOf(long revision, int part = 0)
+    {
+        var key = new byte[KeyBytes];
+        key[0] = (byte)'r';
+        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(1), revision);
+        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(1 + sizeof(long)), (ushort)part);
+        return key;
+    }
+
+    public static bool IsKeyOf(ReadOnlySpan<byte> key, long revision, int part) =>
+        BinaryPrimitives.ReadInt64BigEndian(key[1..]) == revision && BinaryPrimitives.ReadUInt16BigEndian(key[(1 + sizeof(long))..]) == part;
+
+    public static byte[] SlotKeyOf(long revision)
     {
         byte[] key = [.. NewestKey, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(key.AsSpan(1), (uint)(revision % Slots));
         return key;
     }
+
+    /// <summary>Returns how many parts the row of a record has.</summary>
+    public static int PartsOf(in RecordInfo info) => (int)Math.Max(1, info.Revisions.Version);
 
     public static KeyRevisions RevisionsOf(in KeyRevisions stored) => stored.IsNone ? new KeyRevisions(FirstRevision, FirstRevision, 1) : stored;
 
@@ -52,11 +74,14 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
         return expiresAtMs != 0 ? null : new HistoryRecord(revision.ToWire(), create, mod, version, lease, value);
     }
 
-    public static HistoryRow Decode(ReadOnlySpan<byte> value)
+    /// <param name="keys">The other changes are skipped without a copy.</param>
+    public static HistoryRow Decode(ReadOnlySpan<byte> value, KeyRange keys)
     {
         var reader = new WireReader(value);
-        return new HistoryRow(new LogIndex(reader.ReadUInt64()), reader.ReadBool() ? HistoryChange.DecodeAll(ref reader) : null);
+        return new HistoryRow(new LogIndex(reader.ReadUInt64()), reader.ReadBool() ? HistoryChange.DecodeWithin(ref reader, keys) : null);
     }
+
+    public static bool IsComplete(ReadOnlySpan<byte> value) => value[sizeof(ulong)] == 1;
 
     public void Encode(ByteBuffer output)
     {
@@ -67,19 +92,47 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
         writer.Complete();
     }
 
-    /// <summary>Stores a row in its slot.</summary>
-    /// <param name="encoded">Empty drops the row.</param>
-    public static void PutOlder(PartitionStore store, in CommittedEntry entry, long revision, ReadOnlySpan<byte> encoded) =>
-        store.PutSystem(entry.Version.Index, KeyOf(revision), encoded, InfoOf(entry, revision, (long)(entry.LogTime >> 16) + RetentionMs));
+    /// <summary>Stores the row of a new revision at feature level 3.</summary>
+    public static void Put(PartitionStore store, in CommittedEntry entry, RevisionState state, List<HistoryChange> changes)
+    {
+        var parts = changes.Exists(change => change.Size > MaxPartBytes) ? [null] : Divide(changes);
+        for (var part = 0; part < parts.Count; part++)
+            Put(store, entry, KeyOf(state.Revision, part), parts[part], new KeyRevisions(0, state.Revision, parts.Count));
+        PutState(store, entry, state);
+    }
 
-    public void PutNewest(PartitionStore store, in CommittedEntry entry, long revision)
+    public static void PutState(PartitionStore store, in CommittedEntry entry, RevisionState state) =>
+        store.PutSystem(entry.Version.Index, NewestKey, state.Encode(), new RecordInfo(entry.Revision, 0, IsTombstone: false));
+
+    /// <summary>Stores the row of a new revision below feature level 3.</summary>
+    /// <param name="before">The encoded row of the revision before.</param>
+    public static void PutNewest(PartitionStore store, in CommittedEntry entry, long revision, List<HistoryChange> changes, byte[] before)
+    {
+        var expiring = new RecordInfo(entry.Revision, (long)(entry.LogTime >> 16) + SlotMs, IsTombstone: false);
+        store.PutSystem(entry.Version.Index, SlotKeyOf(revision - 1), before, expiring with { Revisions = new KeyRevisions(0, revision - 1, 0) });
+        Put(store, entry, NewestKey, changes.Sum(change => (long)change.Size) <= MaxPartBytes ? changes : null, new KeyRevisions(0, revision, 0));
+    }
+
+    private static void Put(PartitionStore store, in CommittedEntry entry, byte[] key, List<HistoryChange>? changes, KeyRevisions revisions)
     {
         var row = SpareBuffers.Rent();
-        Encode(row);
-        store.PutSystem(entry.Version.Index, NewestKey, row.Written, InfoOf(entry, revision, expiresAtMs: 0));
+        new HistoryRow(entry.Version.Index, changes).Encode(row);
+        store.PutSystem(entry.Version.Index, key, row.Written, new RecordInfo(entry.Revision, 0, IsTombstone: false) { Revisions = revisions });
         SpareBuffers.Return(row);
     }
 
-    private static RecordInfo InfoOf(in CommittedEntry entry, long revision, long expiresAtMs) =>
-        new(entry.Revision, expiresAtMs, IsTombstone: false) { Revisions = new KeyRevisions(0, revision, 0) };
+    private static List<List<HistoryChange>?> Divide(List<HistoryChange> changes)
+    {
+        var parts = new List<List<HistoryChange>?>(1);
+        var (first, bytes) = (0, 0);
+        for (var i = 0; i < changes.Count; bytes += changes[i++].Size)
+        {
+            if (i == first || bytes + changes[i].Size <= UsualPartBytes) continue;
+            parts.Add(changes[first..i]);
+            (first, bytes) = (i, 0);
+        }
+
+        parts.Add(first == 0 ? changes : changes[first..]);
+        return parts;
+    }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -15,17 +16,30 @@ internal sealed class HistoryView
     public HistoryView(PartitionView view, bool mayWait)
     {
         (_view, _mayWait) = (view, mayWait);
-        if (TryFind(view.System, HistoryRow.NewestKey, withValue: false, out var newest, out _)) Revision = HistoryRow.RevisionsOf(newest.Revisions).Mod;
+        if (!TryFind(view.System, HistoryRow.NewestKey, RevisionState.Size, out var newest, out var value, out _)) return;
+        var state = RevisionState.Of(value, Index);
+        (Revision, Floor, IsAtLevel3) = (state?.Revision ?? HistoryRow.RevisionsOf(newest.Revisions).Mod, state?.Floor ?? 0, state is not null);
     }
 
     /// <summary>The newest etcd revision. 0 if history is off.</summary>
     public long Revision { get; }
 
+    /// <inheritdoc cref="RevisionState.Floor"/>
+    public long Floor { get; }
+
+    /// <summary>Whether the partition has a <see cref="RevisionState"/>.</summary>
+    public bool IsAtLevel3 { get; }
+
+    /// <summary>The last entry in the view.</summary>
+    public LogIndex Index => _view.System.ReadIndex;
+
     /// <summary>Whether a read was left out because the thread may not wait. It was taken for absent, so all results are worthless.</summary>
     public bool NeedsWorker { get; private set; }
 
-    /// <summary>The revision of the last Compact call, or 0.</summary>
-    public long Compacted => FindSystem(HistoryRow.CompactedKey) is { } value ? BinaryPrimitives.ReadInt64LittleEndian(value) : 0;
+    /// <summary>The revision of the last Compact call, restore or forced recovery, or 0.</summary>
+    public long Compacted => Math.Max(Floor, FindSystem(HistoryRow.CompactedKey) is { } value ? BinaryPrimitives.ReadInt64LittleEndian(value) : 0);
+
+    public DeletedRanges? Deleted => FindSystem(DeletedRanges.Key) is { } value ? DeletedRanges.Decode(value) : null;
 
     /// <summary>Returns the pinned state for long work, or null if the thread may not do any.</summary>
     public PartitionView? ForLongWork()
@@ -42,37 +56,50 @@ internal sealed class HistoryView
     /// <summary>Returns the value of a system record, or null.</summary>
     public byte[]? FindSystem(byte[] key) => TryFind(_view.System, key, withValue: true, out _, out var value) ? value.ToArray() : null;
 
-    /// <summary>Returns the row of a revision that is not in the future, or null if it is gone.</summary>
-    public HistoryRow? RowOf(long revision) =>
-        TryFind(_view.System, revision == Revision ? HistoryRow.NewestKey : HistoryRow.KeyOf(revision), withValue: true, out var info, out var value)
-        && HistoryRow.RevisionsOf(info.Revisions).Mod == revision && !value.IsEmpty
-            ? HistoryRow.Decode(value)
-            : null;
-
-    /// <summary>Returns the size of a row before the newest, and when the next one followed. Null if it is gone.</summary>
-    public (int Bytes, long AtMs)? Measure(long revision)
+    /// <summary>Finds a part of a row. Returns false if the row is gone.</summary>
+    public bool TryFindRow(long revision, int part, bool withValue, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
-        var lookup = _view.System.Find(HistoryRow.KeyOf(revision), includeOverlay: false, maxValueBytes: 0, out var info, out _);
-        return lookup == Lookup.ValueTooLarge && info.Revisions.Mod == revision && !info.IsDead((long)(_view.System.LogTime >> 16))
-            ? (_view.System.UnreadBytes, info.ExpiresAtMs - HistoryRow.RetentionMs)
-            : null;
+        info = default;
+        value = default;
+        if (revision <= Floor) return false;
+        if (IsAtLevel3 && TryFind(_view.System, HistoryRow.KeyOf(revision, part), withValue, out info, out value)) return true;
+        var key = revision == Revision ? HistoryRow.NewestKey : HistoryRow.SlotKeyOf(revision);
+        return part == 0 && !(IsAtLevel3 && revision == Revision) && TryFind(_view.System, key, withValue, out info, out value)
+            && HistoryRow.RevisionsOf(info.Revisions).Mod == revision;
     }
 
-    /// <summary>Returns the first revision whose row exists. It reads no row.</summary>
-    public long OldestRow() => First(revision => revision == Revision || Measure(revision) is not null);
+    /// <summary>Whether a part is stored in the format of feature level 3. All later ones then follow it in a scan.</summary>
+    public bool HasPart(long revision, int part) => TryFind(_view.System, HistoryRow.KeyOf(revision, part), withValue: false, out _, out _);
 
-    /// <summary>
-    /// Returns the first revision whose row exists and passes a test, or the next revision if there is none. Later rows must pass the test, too. Rows are
-    /// dropped in the order of their revisions, so this is a binary search.
-    /// </summary>
-    public long FirstRow(Predicate<HistoryRow> test) => First(revision => RowOf(revision) is { } row && test(row));
+    /// <summary>Ends the previous scan of rows, and scans those of feature level 3 up to a revision.</summary>
+    public RecordIterator ScanRows(long revision, int part, long end) => _view.ScanSystem(HistoryRow.KeyOf(revision, part), HistoryRow.KeyOf(end));
 
-    private long First(Predicate<long> test)
+    /// <summary>Returns the log index of a row, or null if it is gone.</summary>
+    public ulong? IndexOf(long revision) =>
+        TryFindRow(revision, 0, withValue: true, out _, out var value) ? BinaryPrimitives.ReadUInt64LittleEndian(value) : null;
+
+    /// <summary>Returns the size of a row and when it was stored, without reading it. Null if it is gone.</summary>
+    public (int Bytes, long AtMs)? Measure(long revision)
     {
-        var (low, high) = (Math.Max(HistoryRow.FirstRevision, Revision - HistoryRow.Slots), Revision + 1);
-        while (low < high)
+        if (!TryFindRow(revision, 0, withValue: false, out var info, out _)) return null;
+        var bytes = _view.System.UnreadBytes;
+        for (var part = 1; part < HistoryRow.PartsOf(info) && HasPart(revision, part); part++) bytes += _view.System.UnreadBytes;
+        return (bytes, (long)info.Revision.Timestamp.WallMs);
+    }
+
+    /// <summary>Returns the first revision whose row exists, or the next revision.</summary>
+    /// <param name="from">No earlier row exists.</param>
+    public long OldestRow(long from = 0) => First(from, revision => TryFindRow(revision, 0, withValue: false, out _, out _));
+
+    /// <summary>Returns the first revision whose row exists and has at least a log index, or the next revision.</summary>
+    public long FirstRowFrom(ulong index) => First(from: 0, revision => IndexOf(revision) >= index);
+
+    /// <summary>Rows are dropped in the order of their revisions, so this is a binary search.</summary>
+    private long First(long from, Predicate<long> test)
+    {
+        var (low, high) = (Math.Max(from, Floor + 1), Revision + 1);
+        for (var middle = low; low < high; middle = low + ((high - low) / 2))
         {
-            var middle = low + ((high - low) / 2);
             if (test(middle)) high = middle;
             else low = middle + 1;
         }
@@ -82,11 +109,19 @@ internal sealed class HistoryView
 
     private bool TryFind(ReadView view, ReadOnlySpan<byte> key, bool withValue, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
+        var maxBytes = !withValue ? 0 : _mayWait ? int.MaxValue : Runtime.NodeContext.MaxBytesNow;
+        var isFound = TryFind(view, key, maxBytes, out info, out value, out var isUnread);
+        NeedsWorker |= withValue && isUnread;
+        return isFound && !(withValue && isUnread);
+    }
+
+    private bool TryFind(ReadView view, ReadOnlySpan<byte> key, int maxBytes, out RecordInfo info, out ReadOnlySpan<byte> value, out bool isUnread)
+    {
         var lookup = _mayWait
-            ? view.Find(key, includeOverlay: false, withValue ? int.MaxValue : 0, out info, out value)
-            : view.FindInMemory(key, includeOverlay: false, withValue ? Runtime.NodeContext.MaxBytesNow : 0, out info, out value);
-        var isLeftOut = lookup == Lookup.NeedsDisk || (withValue && lookup == Lookup.ValueTooLarge);
-        NeedsWorker |= isLeftOut;
-        return !isLeftOut && lookup != Lookup.Absent && !info.IsDead((long)(view.LogTime >> 16));
+            ? view.Find(key, includeOverlay: false, maxBytes, out info, out value)
+            : view.FindInMemory(key, includeOverlay: false, maxBytes, out info, out value);
+        NeedsWorker |= lookup == Lookup.NeedsDisk;
+        isUnread = lookup == Lookup.ValueTooLarge;
+        return lookup is not (Lookup.Absent or Lookup.NeedsDisk) && !info.IsDead((long)(view.LogTime >> 16));
     }
 }

@@ -10,31 +10,36 @@ namespace KvStore.Core.Node.StateMachine.History;
 /// </summary>
 internal sealed class PlannedHistory(PlannedRecords records)
 {
-    /// <summary>A row keeps previous values up to this size. Deleting large records must not cost every watcher its place.</summary>
+    /// <summary>A row keeps a previous value up to this size. Below feature level 3, that holds for all its previous values together.</summary>
     private const int MaxPreviousBytes = 4 << 20;
 
-    /// <summary>A row and the changes before it must fit into one reply.</summary>
-    private const int MaxRowBytes = 12 << 20;
+    /// <summary>An entry is applied in memory, so its row keeps no more previous values than these.</summary>
+    private const int MaxAllPreviousBytes = 32 << 20;
 
     private readonly Dictionary<ReadOnlyMemory<byte>, HistoryRecord?> _current = new(KeyComparer.Instance);
     private readonly List<HistoryChange> _changes = [];
     private PlannedRecord? _newest;
     private bool _isRead;
     private int _previousBytes;
-    private long _rowBytes;
+    private RevisionState? _state;
 
     /// <summary>Whether a key that was read has a history.</summary>
     public bool IsEnabled => _newest is not null;
 
-    private long Revision => HistoryRow.RevisionsOf(_newest!.Revisions).Mod;
+    /// <summary>The largest previous value that the row still keeps.</summary>
+    public int PreviousRoom => Math.Min(MaxPreviousBytes, (_state is null ? MaxPreviousBytes : MaxAllPreviousBytes) - _previousBytes);
+
+    private long Revision => _state?.Revision ?? HistoryRow.RevisionsOf(_newest!.Revisions).Mod;
+
+    /// <summary>Whether a key has a history, and that has a <see cref="RevisionState"/>.</summary>
+    public bool IsAtLevel3(ReadOnlySpan<byte> key) => Covers(key) && _state is not null;
 
     /// <summary>Notes that the entry may change a key.</summary>
-    public void Read(byte[] key)
+    /// <param name="stored">Its record, if the caller has read that with <see cref="PreviousRoom"/>.</param>
+    public void Read(byte[] key, PlannedRecord? stored = null)
     {
-        if (!EtcdKeys.Contains(key) || _current.ContainsKey(key)) return;
-        if (!_isRead) (_newest, _isRead) = (records.FindSystem(HistoryRow.NewestKey), true);
-        if (!IsEnabled) return;
-        var stored = records.FindStored(key, MaxPreviousBytes - _previousBytes);
+        if (!Covers(key) || _current.ContainsKey(key)) return;
+        stored ??= records.FindStored(key, PreviousRoom);
         _previousBytes += stored?.Value?.Length ?? 0;
         _current[key] = stored is null ? null : HistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
     }
@@ -51,7 +56,6 @@ internal sealed class PlannedHistory(PlannedRecords records)
             var record = new HistoryRecord(info.Revision.ToWire(), info.Revisions.Create, next, info.Revisions.Version, info.Lease, isLive ? value : null);
             _current[key] = isLive ? record : null;
             _changes.Add(new HistoryChange(key, record, previous, byLease));
-            _rowBytes += _changes[^1].Size;
         }
 
         entry.Put(store, key, value, info, byLease);
@@ -62,8 +66,17 @@ internal sealed class PlannedHistory(PlannedRecords records)
     {
         if (!IsEnabled) return 0;
         if (_changes.Count == 0) return Revision;
-        HistoryRow.PutOlder(store, entry, Revision, _newest!.Value);
-        new HistoryRow(entry.Version.Index, _rowBytes <= MaxRowBytes ? _changes : null).PutNewest(store, entry, Revision + 1);
+        if (_state is { } state) HistoryRow.Put(store, entry, state with { Revision = Revision + 1 }, _changes);
+        else HistoryRow.PutNewest(store, entry, Revision + 1, _changes, _newest!.Value!);
         return Revision + 1;
+    }
+
+    private bool Covers(ReadOnlySpan<byte> key)
+    {
+        if (!EtcdKeys.Contains(key)) return false;
+        if (_isRead) return IsEnabled;
+        (_newest, _isRead) = (records.FindSystem(HistoryRow.NewestKey), true);
+        _state = RevisionState.Of(_newest?.Value, records.Applied);
+        return IsEnabled;
     }
 }

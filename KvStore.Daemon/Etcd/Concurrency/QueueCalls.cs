@@ -1,0 +1,70 @@
+using System.Text;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Etcd.Concurrency;
+
+/// <summary>
+/// The calls on the keys NAME/LEASE of a lock or an election. The key with the lowest create revision is the owner. The
+/// recipes in etcd's clients use the same keys, so both exclude each other.
+/// </summary>
+internal sealed class QueueCalls(ByteString name)
+{
+    private readonly KeyRange _keys = KeyRange.OfPrefix([.. name.Span, (byte)'/']);
+
+    /// <summary>The request for the owner's key.</summary>
+    public RangeRequest Owner => new()
+    {
+        Key = ByteString.CopyFrom(_keys.Start.Span),
+        RangeEnd = ByteString.CopyFrom(_keys.End.Span),
+        SortTarget = SortTarget.Create,
+        SortOrder = SortOrder.Ascend,
+        Limit = 1,
+    };
+
+    public static EtcdCall Proclaim(LeaderKey place, ByteString value) =>
+        IfCreatedAt(place.Key, place.Rev, new RequestOp { RequestPut = new PutRequest { Key = place.Key, Value = value, Lease = place.Lease } });
+
+    public static EtcdCall Leave(LeaderKey place) =>
+        IfCreatedAt(place.Key, place.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = place.Key } });
+
+    /// <summary>Takes a place, or keeps the one that the lease has.</summary>
+    /// <param name="value">Null leaves the value of an existing key as it is.</param>
+    public EtcdCall Enter(long lease, ByteString? value)
+    {
+        var key = ByteString.CopyFrom([.. _keys.Start.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{-lease:x}" : $"{lease:x}")]);
+        var put = new RequestOp { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value ?? ByteString.Empty } };
+        var call = IfCreatedAt(key, 0, put);
+        if (value is not null)
+        {
+            var differs = new Compare { Key = key, Target = Compare.Types.Target.Value, Result = Compare.Types.Result.NotEqual, Value = value };
+            call.Txn.Failure.Add(new RequestOp { RequestTxn = new TxnRequest { Compare = { differs }, Success = { put } } });
+        }
+
+        RequestOp[] reads = [KeysOf(new RangeRequest { Key = key }), KeysOf(Owner)];
+        call.Txn.Success.Add(reads);
+        call.Txn.Failure.Add(reads);
+        return call;
+    }
+
+    /// <param name="entered">The response to <see cref="Enter"/>.</param>
+    public LeaderKey PlaceIn(TxnResponse entered, out bool isOwner)
+    {
+        var own = entered.Responses[^2].ResponseRange.Kvs[0];
+        isOwner = entered.Responses[^1].ResponseRange.Kvs[0].CreateRevision == own.CreateRevision;
+        return new LeaderKey { Name = name, Key = own.Key, Lease = own.Lease, Rev = own.CreateRevision };
+    }
+
+    /// <summary>Reads the last key before a place. The comparison fails if the place is lost.</summary>
+    public EtcdCall ReadPredecessor(LeaderKey place) =>
+        IfCreatedAt(place.Key, place.Rev, KeysOf(new RangeRequest(Owner) { SortOrder = SortOrder.Descend, MaxCreateRevision = place.Rev - 1 }));
+
+    /// <param name="revision">0 stands for the absence of the key.</param>
+    private static EtcdCall IfCreatedAt(ByteString key, long revision, RequestOp then) => new()
+    {
+        Txn = new TxnRequest { Compare = { new Compare { Key = key, Target = Compare.Types.Target.Create, CreateRevision = revision } }, Success = { then } },
+    };
+
+    private static RequestOp KeysOf(RangeRequest range) => new() { RequestRange = new RangeRequest(range) { KeysOnly = true } };
+}
