@@ -413,7 +413,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         _scrubber.Register(_services);
         _gcHorizons.Register(_services);
         new RetentionService(_context, _replicaMap, _heartbeats).Register(_services);
-        new SpaceReclaimer(_context, _replicaMap, _wal).Register(_services);
+        new SpaceReclaimer(_context, _replicaMap).Register(_services);
+        new WalBudget(_context, _wal).Register(_services);
         _health.Register(_services);
         _groupConfigs.Register(_services);
         _topologyGossip.Register(_services);

@@ -16,7 +16,7 @@ namespace KvStore.Core.Storage;
 /// </remarks>
 public sealed class PartitionStore
 {
-    /// <summary>For the dead ranges of all partitions together. That is enough for about 14 million short keys.</summary>
+    /// <summary>For the dead ranges of all partitions together.</summary>
     private const long DeadRangeBytes = 16 << 20;
 
     private readonly StorageEngine _engine;
@@ -365,7 +365,7 @@ public sealed class PartitionStore
         Invariant.Check(index > active.Published.Index);
         var before = active.Bytes;
         active.Put(index, key, value, info, space);
-        if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.Find(key)?.Invalidate();
+        if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.OnPut(key);
         // Others need no GC horizon.
         if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) NotePerishable(index);
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);

@@ -12,10 +12,15 @@ namespace KvStore.Core.Storage;
 /// </summary>
 internal sealed unsafe class ReadContext
 {
+    private const int MaxStackKeyBytes = 256;
+
+    private static readonly MergeCursor s_empty = new([]);
+
     [ThreadStatic]
     private static ReadContext? _free;
 
     private readonly List<RecordCursor> _cursors = [];
+    private readonly List<RecordCursor> _applied = [];
     private ReadContext? _nextFree;
     private View? _view;
     private PartitionStore? _store;
@@ -122,18 +127,27 @@ internal sealed unsafe class ReadContext
     /// <param name="nowMs">With a time, the cursor skips the <see cref="DeadRanges"/> of user keys. Without one, it shows every record.</param>
     public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs = null)
     {
+        // Most partitions have no key of a small listing. They must cost no allocation.
         var view = _view!;
-        var prefix = StorageKey.Prefix(_store!.Id, view.Generation, _space);
-        byte[] first = [.. prefix, .. start];
-        var last = end.IsEmpty ? StorageKey.Prefix(_store!.Id, view.Generation, (byte)(_space + 1)) : [.. prefix, .. end];
+        var fits = Math.Max(start.Length, end.Length) <= MaxStackKeyBytes;
+        var first = fits ? stackalloc byte[StorageKey.PrefixBytes + start.Length] : new byte[StorageKey.PrefixBytes + start.Length];
+        var bound = fits ? stackalloc byte[StorageKey.PrefixBytes + end.Length] : new byte[StorageKey.PrefixBytes + end.Length];
+        StorageKey.WritePrefix(first, _store!.Id, view.Generation, _space);
+        StorageKey.WritePrefix(bound, _store.Id, view.Generation, (byte)(end.IsEmpty ? _space + 1 : _space));
+        start.CopyTo(first[StorageKey.PrefixBytes..]);
+        end.CopyTo(bound[StorageKey.PrefixBytes..]);
+        includeOverlay &= view.Detached is not null || _overlayThrough > _state.Index;
+        CollectApplied(first, bound);
+        if (_applied.Count == 0 && !includeOverlay) return s_empty;
+
+        RecordCursor[] stored = [.. _applied];
+        _applied.Clear();
+        var (prefix, last) = (first[..StorageKey.PrefixBytes].ToArray(), bound.ToArray());
         var sources = new List<RecordCursor>();
         if (includeOverlay && view.Detached is { } detached) sources.Add(new MemTableCursor(detached, prefix, LogIndex.Zero, _detachedThrough));
         if (includeOverlay)
             foreach (var overlay in view.Overlays) sources.Add(new MemTableCursor(overlay, prefix, _state.Index, _overlayThrough));
-        var stored = new List<RecordCursor>();
-        AddApplied(stored, view, prefix, _state.Index);
-        view.Tables.AddCursors(stored, first, last, BlockAccess.Cached);
-        RecordCursor applied = new BoundedCursor(new MergeCursor(stored), last);
+        RecordCursor applied = new BoundedCursor(stored is [var only] ? only : new MergeCursor(stored), last);
 
         // Dead ranges know only applied records. So the overlay is merged in above them.
         if (nowMs is { } time) applied = new SkippingCursor(applied, last, _store.DeadRanges, view.Active, _state.Index, Math.Max(time, _state.TimeMs));
@@ -219,6 +233,34 @@ internal sealed unsafe class ReadContext
         (context._nextFree, context._view, context._store, context._space) = (null, view, store, space);
         StorageKey.WritePrefix(context._storageKey, store.Id, view.Generation, space);
         return context;
+    }
+
+    /// <summary>Fills <see cref="_applied"/> with cursors over the memtables and tables that may have keys between two storage keys.</summary>
+    private void CollectApplied(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end)
+    {
+        Span<ulong> prefixes = stackalloc ulong[KeyPrefixes.MaxDepth];
+        prefixes = prefixes[..KeyPrefixes.SharedBy(first, end, prefixes)];
+        while (true)
+        {
+            _applied.Clear();
+            for (var at = -1; at < _view!.Frozen.Length; at++)
+            {
+                var table = at < 0 ? _view.Active : _view.Frozen[at];
+                if (table.HasKeyIn(_space, StorageKey.UserKeyOf(first), StorageKey.UserKeyOf(end)))
+                    _applied.Add(new MemTableCursor(table, first[..StorageKey.PrefixBytes].ToArray(), default, _state.Index));
+            }
+
+            try
+            {
+                _view.Tables.AddCursors(_applied, first, end, BlockAccess.Cached, prefixes);
+                return;
+            }
+            catch (CorruptionException e)
+            {
+                Report(e);
+                if (!e.IsDispensable) throw;
+            }
+        }
     }
 
     private Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, BlockAccess access, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)

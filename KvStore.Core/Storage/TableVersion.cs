@@ -90,13 +90,29 @@ internal sealed class TableVersion
     }
 
     /// <summary>Adds cursors over all tables that may hold keys of one generation between the two (both inclusive), newest first.</summary>
-    public void AddCursors(List<RecordCursor> cursors, byte[] smallest, byte[] largest, BlockAccess access)
+    /// <param name="prefixes">The <see cref="KeyPrefixes"/> that all those keys have.</param>
+    /// <exception cref="CorruptionException">A table or its filter is corrupt. Only with prefixes.</exception>
+    public void AddCursors(
+        List<RecordCursor> cursors, ReadOnlySpan<byte> smallest, ReadOnlySpan<byte> largest, BlockAccess access, ReadOnlySpan<ulong> prefixes = default)
     {
-        foreach (var table in Holding(0, smallest, largest)) cursors.Add(new LevelCursor([table], access));
-        for (var level = 1; level < LevelCount; level++)
+        var generation = StorageKey.GenerationOf(smallest);
+        for (var level = 0; level < LevelCount; level++)
         {
-            var tables = Holding(level, smallest, largest);
-            if (tables.Length > 0) cursors.Add(new LevelCursor(tables, access));
+            var tables = _levels[level];
+            List<TableFile>? found = null;
+            for (var at = level == 0 ? 0 : LevelCursor.FirstEndingAtOrAfter(tables, smallest); at < tables.Length; at++)
+            {
+                var table = tables[at];
+                var overlaps = table.Info.Overlaps(smallest, largest);
+                if (!overlaps && level > 0) break;
+
+                // A scan may end before it gets to the later tables of a level, so these are not opened.
+                if (!overlaps || !table.MayHold(generation) || (found is null && !prefixes.IsEmpty && !table.Reader.MayHave(prefixes))) continue;
+                if (level == 0) cursors.Add(new LevelCursor([table], access));
+                else (found ??= []).Add(table);
+            }
+
+            if (found is not null) cursors.Add(new LevelCursor(found, access));
         }
     }
 

@@ -56,6 +56,12 @@ public sealed record KvClientOptions
     /// </summary>
     public bool InlineCompletions { get; init; }
 
+    /// <summary>
+    /// Whether requests and replies above 1 KiB are compressed with LZ4. That pays on links of up to about 2 Gbit/s. Null compresses
+    /// them unless the node has a loopback address or is reached by its local socket.
+    /// </summary>
+    public bool? Compression { get; init; }
+
     /// <summary>The client's name in the servers' logs.</summary>
     public string Name { get; init; } = "kvclient";
 

@@ -37,7 +37,7 @@ internal sealed class NodeConnection : IDisposable
     private volatile bool _saidGoodbye;
     private int _closed;
 
-    private NodeConnection(FrameConnection connection, KvClientOptions options, TickTimer timer, HelloAck ack, long dialMs)
+    private NodeConnection(FrameConnection connection, KvClientOptions options, TickTimer timer, HelloAck ack, long dialMs, bool compresses)
     {
         RoundTrip = new RoundTrip(Math.Min(dialMs / 2, LongestGuessMs));
         _connection = connection;
@@ -46,7 +46,7 @@ internal sealed class NodeConnection : IDisposable
         Handshake = ack;
         TopologyVersion = ack.TopologyVersion;
         _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, Limits.PendingRequests));
-        _compress = (ack.Features & Features.AcceptsLz4) != 0;
+        _compress = compresses && (ack.Features & Features.AcceptsLz4) != 0;
         _intervalMs = (long)options.PingInterval.TotalMilliseconds;
         connection.OnBroken = OnBroken;
     }
@@ -69,14 +69,21 @@ internal sealed class NodeConnection : IDisposable
     public static async Task<NodeConnection> OpenAsync(
         string address, KvClientOptions options, Credentials? credentials, TickTimer timer, CancellationToken cancellation)
     {
-        var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId, User = options.User };
+        var compresses = options.Compression ?? (HostPort.TryParse(address, out var remote) && !remote.IsLoopback);
+        var hello = new Hello
+        {
+            Name = options.Name,
+            ClusterId = options.ClusterId,
+            User = options.User,
+            Features = compresses ? Features.AcceptsLz4 : default,
+        };
         var startMs = Deadline.NowMs;
         var call = new Dialler.Call(hello, options.ConnectTimeout, (to, limit) => Dialler.ConnectAsync(to, options.HasOwnThreads, limit), credentials)
         {
             HasOwnThreads = options.HasOwnThreads,
         };
         var (connection, ack) = await Dialler.DialAsync(address, call, DnsCache.Shared, cancellation).ConfigureAwait(false);
-        var opened = new NodeConnection(connection, options, timer, ack, Deadline.NowMs - startMs);
+        var opened = new NodeConnection(connection, options, timer, ack, Deadline.NowMs - startMs, compresses);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;
     }

@@ -78,6 +78,50 @@ internal sealed class DeadRangeTests
         dead.ShouldBeLessThan(128);
     }
 
+    /// <summary>With 1,024 partitions, the cache of each has room for about a hundred short ranges.</summary>
+    [Test]
+    public void A_queue_stays_cheap_after_more_deletions_than_short_ranges_fit([Values] bool isScannedMeanwhile)
+    {
+        const int many = 40_000;
+        _sim.Engine.CreatePartitions([.. Enumerable.Range(2, 1_023).Select(id => (new PartitionId((ushort)id), default(ReplicaId), Array.Empty<byte>()))]);
+        for (var job = 0; job < many; job += 500)
+        {
+            Delete(job, job + 500);
+            if (isScannedMeanwhile) Scan().Dead.ShouldBeLessThan(500 + 128);
+        }
+
+        Scan();
+        for (var job = many; job < many + 300; job++)
+        {
+            var again = job * 7919 % many;
+            Put(job);
+            Put(again);
+            var (live, dead) = Scan();
+            live.ShouldBe($"{Key(again)} {Key(job)}");
+            dead.ShouldBeLessThan(300);
+            Delete(job, job + 1);
+            Delete(again, again + 1);
+        }
+    }
+
+    [Test]
+    public void A_scan_of_an_older_state_does_not_replace_a_long_range()
+    {
+        Delete(0, Jobs);
+        using (var older = _store.OpenScan([], [], includeOverlay: true, NowMs))
+        {
+            for (var i = 0; i < 3; i++)
+            {
+                Delete(Jobs + (10 * i), Jobs + (10 * i) + 10);
+                Scan();
+            }
+
+            ReadOn(older, 500, [], NowMs, out _);
+        }
+
+        Scan().Dead.ShouldBe(0);
+    }
+
     [Test]
     public void A_put_during_the_first_scan_is_seen_by_the_next([Values] bool isFlushed)
     {
@@ -124,7 +168,7 @@ internal sealed class DeadRangeTests
     }
 
     [Test]
-    public void Scans_agree_with_a_model_during_writes_and_other_scans([Range(1, 8)] int seed)
+    public void Scans_agree_with_a_model_during_writes_and_other_scans([Range(1, 16)] int seed)
     {
         const int Keys = 600;
         var random = new Prng((ulong)seed);
@@ -134,6 +178,9 @@ internal sealed class DeadRangeTests
         {
             var (from, choice) = (random.Next(Keys), step < 3_000 ? random.Next(100) : 99);
             var to = Math.Min(Keys, from + random.Next(300));
+
+            // With few puts, ranges grow long, and are split.
+            if (choice < 10 && seed % 2 == 0 && random.Next(8) > 0) continue;
             if (choice < 10)
             {
                 Put(from);

@@ -1,7 +1,6 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Gc;
 
@@ -10,7 +9,7 @@ namespace KvStore.Core.Node.Gc;
 /// Writes are what advances log time, fills memtables and starts compactions. A full disk refuses them, so deleted and
 /// expired records would keep their space for ever. A round therefore takes these three steps itself, a second apart.
 /// </remarks>
-internal sealed class SpaceReclaimer(NodeContext context, ReplicaMap replicaMap, WriteAheadLog wal)
+internal sealed class SpaceReclaimer(NodeContext context, ReplicaMap replicaMap)
 {
     private const long ShortestPauseNs = 5 * NodeServices.SecondNs;
 
@@ -30,9 +29,6 @@ internal sealed class SpaceReclaimer(NodeContext context, ReplicaMap replicaMap,
     private void Tick()
     {
         var storage = context.Storage();
-
-        // Log that only followers may need must not be what fills the disk.
-        wal.LimitRetention((wal.SizeBytes / 2) + (storage.SpareBytes / 2));
         if (!storage.LacksSpace || !storage.TakesDeletions)
         {
             _steps.Clear();

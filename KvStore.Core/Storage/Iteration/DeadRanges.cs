@@ -8,7 +8,8 @@ namespace KvStore.Core.Storage.Iteration;
 /// </summary>
 /// <remarks>
 /// Scans add ranges (<see cref="SkippingCursor"/>). A put invalidates the range that its key is in, before the entry is published. So a scan that has pinned
-/// the entry sees the range as invalid. Ranges are short, so that one put costs the next scan little.
+/// the entry sees the range as invalid. Scans find short ranges, so that one put costs the next scan little. Neighbours are
+/// joined later, so that millions of tombstones take no more memory than a few. A put splits such a long range.
 /// <para>
 /// A put may also come after a scan has pinned its state, and before the scan adds the range. So a range is added under the writer's lock, and is not used
 /// yet. Later puts see it. Earlier ones are in the memtable, which is then searched. Only a range without such a put is confirmed.
@@ -22,19 +23,31 @@ internal sealed class DeadRanges(Lock writer, Func<PartitionMemTable> activeMemT
     /// <summary>Sorted and disjoint. The array is never changed, only replaced.</summary>
     private volatile DeadRange[] _ranges = [];
 
+    /// <summary>What splits may still add. It changes under the writer's lock.</summary>
+    private long _roomBytes;
+
     /// <summary>The range that contains a user key, valid or not. Any thread.</summary>
     public DeadRange? Find(ReadOnlySpan<byte> key)
     {
         var ranges = _ranges;
-        var (low, high) = (0, ranges.Length);
-        while (low < high)
+        return PlaceOf(ranges, key) is >= 0 and var at ? ranges[at] : null;
+    }
+
+    /// <summary>A key gets a live record. Under the writer's lock.</summary>
+    public void OnPut(ReadOnlySpan<byte> key)
+    {
+        var ranges = _ranges;
+        if (PlaceOf(ranges, key) is not (>= 0 and var at)) return;
+        var range = ranges[at];
+        if (range is { IsLong: true, IsValid: true } && _roomBytes > 0)
         {
-            var middle = (low + high) / 2;
-            if (ranges[middle].End.AsSpan().SequenceCompareTo(key) <= 0) low = middle + 1;
-            else high = middle;
+            DeadRange[] halves = [range with { End = key.ToArray() }, range with { Start = [.. key, 0] }];
+            halves = Array.FindAll(halves, half => half.Start.AsSpan().SequenceCompareTo(half.End) < 0);
+            _roomBytes -= halves.Sum(half => half.Bytes) - range.Bytes;
+            _ranges = [.. ranges.AsSpan(0, at), .. halves, .. ranges.AsSpan(at + 1)];
         }
 
-        return low < ranges.Length && ranges[low].Start.AsSpan().SequenceCompareTo(key) <= 0 ? ranges[low] : null;
+        range.Invalidate();
     }
 
     /// <summary>A snapshot has replaced the records. Under the writer's lock.</summary>
@@ -48,17 +61,15 @@ internal sealed class DeadRanges(Lock writer, Func<PartitionMemTable> activeMemT
     public void Add(List<DeadRange> found, PartitionMemTable pinned)
     {
         var before = _ranges;
-        var after = Merge(before, found);
+        var joined = new List<DeadRange>();
         var limit = maxBytes();
-
-        // Ranges stay when compaction drops their records. Starting over removes these, too.
-        if (after.Sum(range => range.Bytes) > limit) after = [.. found];
-        if (after.Sum(range => range.Bytes) > limit) return;
+        var after = Fit(Join(Merge(before, found), joined), limit);
+        var room = limit - after.Sum(range => range.Bytes);
         bool hasNewEntries;
         lock (writer)
         {
-            if (_ranges != before || activeMemTable() != pinned) return;
-            _ranges = after;
+            if (_ranges != before || activeMemTable() != pinned || joined.Exists(part => part.IsInvalidated)) return;
+            (_ranges, _roomBytes) = (after, room);
             hasNewEntries = pinned.Published.Index > found[0].Since;
         }
 
@@ -69,13 +80,59 @@ internal sealed class DeadRanges(Lock writer, Func<PartitionMemTable> activeMemT
         }
     }
 
-    private static DeadRange[] Merge(DeadRange[] known, List<DeadRange> found)
+    private static int PlaceOf(DeadRange[] ranges, ReadOnlySpan<byte> key)
+    {
+        var (low, high) = (0, ranges.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            if (ranges[middle].End.AsSpan().SequenceCompareTo(key) <= 0) low = middle + 1;
+            else high = middle;
+        }
+
+        return low < ranges.Length && ranges[low].Start.AsSpan().SequenceCompareTo(key) <= 0 ? low : -1;
+    }
+
+    /// <summary>
+    /// Joins the ranges of earlier scans. The newest must wait for the next scan: the result holds only from the later index on,
+    /// and scans that run now could not use it.
+    /// </summary>
+    /// <param name="parts">Receives the ranges that were joined. A put may still invalidate them.</param>
+    private static DeadRange[] Join(List<DeadRange> known, List<DeadRange> parts)
+    {
+        var ranges = new List<DeadRange>(known.Count);
+        foreach (var range in known)
+        {
+            if (ranges is [.., { IsValid: true } last] && range.IsValid && last.Records + range.Records > DeadRange.ShortRecords
+                && last.End.AsSpan().SequenceEqual(range.Start))
+            {
+                parts.AddRange(last, range);
+                ranges[^1] = last.JoinedWith(range);
+            }
+            else ranges.Add(range);
+        }
+
+        return [.. ranges];
+    }
+
+    /// <summary>Beyond the limit, it keeps the longest ranges, and leaves room for splits and for the next scans.</summary>
+    private static DeadRange[] Fit(DeadRange[] ranges, long limit)
+    {
+        if (ranges.Sum(range => range.Bytes) <= limit * 3 / 4) return ranges;
+        var left = limit / 2;
+        return [.. ranges.Index().OrderByDescending(range => range.Item.Records).TakeWhile(range => (left -= range.Item.Bytes) >= 0)
+            .OrderBy(range => range.Index).Select(range => range.Item)];
+    }
+
+    /// <summary>A long range stays. A scan finds parts of one only if its state is too old to use it.</summary>
+    private static List<DeadRange> Merge(DeadRange[] known, List<DeadRange> found)
     {
         var merged = new List<DeadRange>(known.Length + found.Count);
         var next = 0;
         foreach (var range in known)
         {
             while (next < found.Count && IsBefore(found[next], range)) merged.Add(found[next++]);
+            while (range is { IsLong: true, IsValid: true } && next < found.Count && !IsBefore(range, found[next])) next++;
             if (!range.IsInvalidated && (next == found.Count || IsBefore(range, found[next]))) merged.Add(range);
         }
 

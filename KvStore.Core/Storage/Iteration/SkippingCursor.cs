@@ -15,8 +15,8 @@ namespace KvStore.Core.Storage.Iteration;
 /// <param name="nowMs">What has expired by this time is dead.</param>
 internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges known, PartitionMemTable active, LogIndex index, long nowMs) : RecordCursor
 {
-    /// <summary>A range has at most so many records. A put into it makes the next scan read them again.</summary>
-    private const int MaxRecords = 128;
+    /// <summary>A scan that has found so many ranges extends the last one, so that all fit into the cache.</summary>
+    private const int MaxFound = 16;
 
     /// <summary>To pass fewer records is cheaper than a seek. With thousands of partitions, one page passes hardly more in each.</summary>
     private const int MinRecords = 4;
@@ -91,7 +91,7 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     private void AddRecord(ReadOnlySpan<byte> key, in RecordInfo info)
     {
         if (_start is null) BeginRun(key.ToArray());
-        else if (_records >= MaxRecords) ContinueAt(_runEnd.WrittenSpan.ToArray());
+        else if (_records >= DeadRange.ShortRecords) ContinueAt(_runEnd.WrittenSpan.ToArray());
         _records++;
         _savedSteps++;
         if (!info.IsTombstone) _expiredAtMs = Math.Max(_expiredAtMs, info.ExpiresAtMs);
@@ -104,7 +104,7 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     private void AddRange(DeadRange range)
     {
         if (_start is null) BeginRun(range.Start);
-        else if (_records + range.Records > MaxRecords) ContinueAt(range.Start);
+        else if (_records + range.Records > DeadRange.ShortRecords) ContinueAt(range.Start);
         else _savedSteps += MinRecords;
         _records += range.Records;
         _expiredAtMs = Math.Max(_expiredAtMs, range.ExpiredAtMs);
@@ -117,6 +117,8 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     /// <summary>Ends a full run at a key, and begins the next one there.</summary>
     private void ContinueAt(byte[] key)
     {
+        // To confirm a long range again would walk all its keys. Only the gap behind it is new.
+        if (_records > DeadRange.ShortRecords) BeginRun(_runEnd.WrittenSpan.ToArray());
         if (_savedSteps > 0 || !_runEnd.WrittenSpan.SequenceEqual(key)) Keep(key);
         BeginRun(key);
     }
@@ -132,6 +134,9 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     {
         var start = _start!;
         if (_found is [.., var last] && last.End.AsSpan().SequenceCompareTo(start) > 0) start = last.End;
-        if (start.AsSpan().SequenceCompareTo(before) < 0) (_found ??= []).Add(new DeadRange(start, before, _records, index, _expiredAtMs));
+        if (start.AsSpan().SequenceCompareTo(before) >= 0) return;
+        var range = new DeadRange(start, before, _records, index, _expiredAtMs);
+        if (_found is { Count: >= MaxFound } && _found[^1].End.AsSpan().SequenceEqual(start)) _found[^1] = _found[^1].JoinedWith(range);
+        else (_found ??= []).Add(range);
     }
 }

@@ -67,6 +67,15 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
         return false;
     }
 
+    /// <summary>Whether it has a key from <paramref name="start"/> up to <paramref name="end"/> (exclusive; empty: to the last key).</summary>
+    public bool HasKeyIn(byte space, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        var keys = Sort(space);
+        var place = keys.Find(start);
+        var first = keys.At(ref place);
+        return first != null && (end.IsEmpty || MemKey.Bytes(first).SequenceCompareTo(end) < 0);
+    }
+
     /// <summary>All keys of a space in order.</summary>
     public SortedKeys Sort(byte space) => KeysOf(space)?.Sort() ?? SortedKeys.None;
 

@@ -20,23 +20,13 @@ internal static class BloomFilter
     private const int TailBytes = 8;
     private const uint GoldenRatio = 0x9E3779B9;
 
-    /// <summary>Builds the filter for the keys with these hashes.</summary>
-    public static byte[] Build(ReadOnlySpan<ulong> hashes)
+    /// <summary>Builds the filter for the keys and the <see cref="KeyPrefixes"/> with these hashes.</summary>
+    public static byte[] Build(ReadOnlySpan<ulong> keys, ReadOnlySpan<ulong> prefixes = default)
     {
-        var lines = Math.Max(1, (int)((((long)hashes.Length * BitsPerKey) + (LineBytes * 8) - 1) / (LineBytes * 8)));
+        var lines = Math.Max(1, (int)(((((long)keys.Length + prefixes.Length) * BitsPerKey) + (LineBytes * 8) - 1) / (LineBytes * 8)));
         var filter = new byte[(lines * LineBytes) + TailBytes];
-        foreach (var hash in hashes)
-        {
-            var line = filter.AsSpan(LineOf(hash, lines) * LineBytes, LineBytes);
-            var probe = (uint)hash;
-            for (var i = 0; i < Probes; i++)
-            {
-                probe *= GoldenRatio;
-                var bit = probe >> 23;
-                line[(int)(bit >> 3)] |= (byte)(1 << (int)(bit & 7));
-            }
-        }
-
+        Add(filter, lines, keys);
+        Add(filter, lines, prefixes);
         BinaryPrimitives.WriteInt32LittleEndian(filter.AsSpan(lines * LineBytes), lines);
         BinaryPrimitives.WriteInt32LittleEndian(filter.AsSpan((lines * LineBytes) + sizeof(int)), Probes);
         return filter;
@@ -60,6 +50,21 @@ internal static class BloomFilter
         }
 
         return true;
+    }
+
+    private static void Add(Span<byte> filter, int lines, ReadOnlySpan<ulong> hashes)
+    {
+        foreach (var hash in hashes)
+        {
+            var line = filter.Slice(LineOf(hash, lines) * LineBytes, LineBytes);
+            var probe = (uint)hash;
+            for (var i = 0; i < Probes; i++)
+            {
+                probe *= GoldenRatio;
+                var bit = probe >> 23;
+                line[(int)(bit >> 3)] |= (byte)(1 << (int)(bit & 7));
+            }
+        }
     }
 
     private static int LineOf(ulong hash, int lines) => (int)(((hash >> 32) * (ulong)lines) >> 32);

@@ -132,6 +132,14 @@ internal sealed unsafe class TableReader : IDisposable
         return Lookup.Absent;
     }
 
+    /// <summary>Whether the table may have a key with the deepest of some <see cref="KeyPrefixes"/>.</summary>
+    /// <exception cref="CorruptionException">The filter is corrupt. From now on, the table does without it.</exception>
+    public bool MayHave(ReadOnlySpan<ulong> prefixes)
+    {
+        var depth = Math.Min(prefixes.Length, _footer.PrefixDepth);
+        return depth == 0 || _isFilterCorrupt || AskFilter(prefixes[depth - 1], BlockAccess.Cached) != Lookup.Absent;
+    }
+
     /// <summary>Reads a block for a scan through the cache. The caller releases it.</summary>
     public BlockRef ReadBlock(BlockAddress address, BlockKind kind)
     {

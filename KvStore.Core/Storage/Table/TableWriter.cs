@@ -29,6 +29,7 @@ internal sealed class TableWriter : IDisposable
     private readonly BlockBuilder _topIndex = new(TableFormat.IndexRestartInterval);
     private readonly List<(byte[] Content, byte[] LastKey)> _indexBlocks = [];
     private readonly List<TableSection> _sections = [];
+    private readonly KeyPrefixes _prefixes = new();
     private readonly byte[] _scratch = new byte[StoredRecord.MaxHeadBytes];
     private byte[] _buffer = ArrayPool<byte>.Shared.Rent(WriteBufferBytes);
     private ulong[] _hashes = ArrayPool<ulong>.Shared.Rent(1024);
@@ -84,6 +85,7 @@ internal sealed class TableWriter : IDisposable
         _data.Add(key, head, isLarge ? [] : value);
         if (_hashCount == _hashes.Length) GrowHashes();
         _hashes[_hashCount++] = StableHash.Of(key);
+        _prefixes.Add(key);
         Count(key, head.Length, index, info, value);
         if (_data.Bytes >= TableFormat.BlockBytes) EndDataBlock();
     }
@@ -98,12 +100,12 @@ internal sealed class TableWriter : IDisposable
         var largest = _pendingLastKey;
         AddToIndex(largest);
         EndIndexBlock();
-        var filter = WriteBlock(BloomFilter.Build(_hashes.AsSpan(0, _hashCount)), BlockKind.Filter, compress: false);
+        var filter = WriteBlock(BloomFilter.Build(_hashes.AsSpan(0, _hashCount), [.. _prefixes.Hashes]), BlockKind.Filter, compress: false);
         foreach (var (content, lastKey) in _indexBlocks) AddAddress(_topIndex, lastKey, WriteBlock(content, BlockKind.Index, compress: false));
         var top = WriteBlock(_topIndex.Finish(), BlockKind.TopIndex, compress: false);
         var facts = new TableProperties(_hashCount, _tombstones, _keyBytes, _valueBytes, _dataBlocks, _sections);
         var properties = WriteBlock(facts.Encode(), BlockKind.Properties, compress: true);
-        new TableFooter(filter, top, properties, FileNumber).Write(Take(TableFormat.FooterBytes));
+        new TableFooter(filter, top, properties, FileNumber, _prefixes.Depth).Write(Take(TableFormat.FooterBytes));
         FlushBuffer();
         _file.DataSync();
         GiveName();

@@ -158,7 +158,7 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     public void SetMissingSpace(long bytes) => _writer.SetMissingSpace(bytes);
 
-    /// <summary>Keeps less log for followers than the options allow, because the disk is small. Any thread.</summary>
+    /// <summary>Keeps less log for followers than the options allow. Any thread.</summary>
     internal void LimitRetention(long bytes) => _writer.LimitRetention(bytes);
 
     /// <summary>

@@ -6,7 +6,8 @@ internal static class PlantedCatalogue
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
         .. RaftBugs.All, .. MoveBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All, .. StorageBugs.All, .. MembershipBugs.All,
-        .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. EtcdBugs.All.Select(bug => bug with { NeedsEtcd = true }),
+        .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All,
+        .. EtcdBugs.All.Select(bug => bug with { NeedsEtcd = true }),
     ];
 
     /// <exception cref="ArgumentException">There is no bug of this name.</exception>

@@ -1,0 +1,26 @@
+namespace KvStore.Tests.Simulation.Planted;
+
+/// <summary>Mistakes by which a scan skips a live key.</summary>
+internal static class ScanBugs
+{
+    private const string DeadRanges = "KvStore.Core/Storage/Iteration/DeadRanges.cs";
+
+    public static IReadOnlyList<PlantedBug> All { get; } =
+    [
+        new("dead-range-joins-over-gap", "only dead ranges that touch are joined",
+            new PlantedEdit(DeadRanges, "last.End.AsSpan().SequenceEqual(range.Start)", "true"))
+        {
+            Story = "DeadRangeTests",
+        },
+        new("dead-range-split-keeps-key", "the halves of a split dead range leave out the new key",
+            new PlantedEdit(DeadRanges, "Start = [.. key, 0]", "Start = [.. key]"))
+        {
+            Story = "DeadRangeTests",
+        },
+        new("filter-trusted-in-old-table", "a listing asks a filter only for the prefixes that its table announces",
+            new PlantedEdit("KvStore.Core/Storage/Table/TableReader.cs", "Math.Min(prefixes.Length, _footer.PrefixDepth)", "prefixes.Length"))
+        {
+            Story = "The_tables_of_a_release_have_no_prefixes",
+        },
+    ];
+}
