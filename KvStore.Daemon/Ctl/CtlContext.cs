@@ -31,6 +31,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>The retry policy of long-running commands.</summary>
     public BulkRetry Retry => _retry ??= new BulkRetry(this, settings.IsTimeoutGiven ? settings.Timeout : BulkRetry.Usual);
 
+    /// <summary>Makes a command that is no bulk work give up after its usual timeout.</summary>
+    public void RetryBriefly() => _retry = new BulkRetry(this, settings.Timeout);
+
     /// <summary>The node names for error messages. They are node IDs until a command has fetched the topology.</summary>
     public NodeNames Names { get; set; } = NodeNames.Numbers;
 

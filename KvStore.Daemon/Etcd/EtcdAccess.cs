@@ -89,7 +89,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
     private static EtcdException RefusalOf(ClientCertificate certificate) => new(
         GrpcCode.Unauthenticated,
         certificate.Problem is { } problem ? $"kvd: the client certificate is refused: {problem}"
-        : AccessToken.FaultOfName(certificate.Name) is not null ? "kvd: the common name of the client certificate cannot be the name of a token"
+        : AccessToken.FaultOfName(certificate.Name) is { } rule ? $"kvd: the common name of the client certificate must name a token, and {rule}"
         : $"kvd: the client certificate names the token {certificate.Name}, which is unknown, revoked or expired: see 'sudo kvctl token list'");
 
     /// <summary>During a rotation this is the next secret, so that the connection outlives the old one and does not count as its user.</summary>

@@ -80,7 +80,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         var check = EtcdValidation.Of(call);
         if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
-        Access.Authorize(exchange, call, check);
+        if (!exchange.IsCleaningUp) Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
         var timeout = exchange.Timeout < s_timeout && !exchange.IsCleaningUp ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);

@@ -57,7 +57,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
         catch (Exception end) when (end is OperationCanceledException or IOException)
         {
-            return EtcdException.Stopped;
+            return exchange.Login?.Revalidate() == false ? EtcdAccess.InvalidToken : EtcdException.Stopped;
         }
         catch (Exception bug)
         {

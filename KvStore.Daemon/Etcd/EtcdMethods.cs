@@ -55,7 +55,7 @@ internal static class EtcdMethods
         Recipe<LeaderUpdate>("Election/Resign", "election/resign", ConcurrencyMethods.ResignAsync),
 
         Local<HealthCheckRequest>("Health/Check", "", (node, _, request) => HealthMethods.CheckAsync(node, request)) with { IsPublic = true },
-        new("Health/Watch", "", HealthMethods.WatchAsync) { IsStream = true },
+        new("Health/Watch", "", HealthMethods.WatchAsync) { IsStream = true, IsPublic = true },
 
         // Patroni asks for the members before it authenticates.
         Local<EmptyRequest>("Cluster/MemberList", "cluster/member/list", (node, exchange, _) =>
@@ -134,9 +134,7 @@ internal static class EtcdMethods
     private static EtcdMethod Local<T>(string name, string path, Func<EtcdBackend, EtcdExchange, T, ValueTask<IMessage>> answer)
         where T : class, IMessage<T>, new() => new(name, path, async (node, exchange) =>
         {
-            // A caller without a token may keep its connection, but not the memory of an unfinished request.
-            using var late = exchange.Login is null ? new CancellationTokenSource(Limits.HandshakeTimeoutMs) : null;
-            var request = await exchange.ReadAsync<T>(late?.Token ?? default) ?? new T();
+            var request = await exchange.ReadSingleAsync<T>();
             await exchange.WriteAsync(await answer(node, exchange, request));
         });
 }

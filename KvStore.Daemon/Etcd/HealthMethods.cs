@@ -12,6 +12,9 @@ internal static class HealthMethods
     private const string Serializable = "serializable_read";
     private const string Linearizable = "linearizable_read";
 
+    /// <summary>A stream keeps its memory, so a connection without a token gets only a few.</summary>
+    private const int MaxAnonymousCalls = 4;
+
     private static readonly TimeSpan s_watchInterval = TimeSpan.FromSeconds(1);
 
     public static async Task<HttpResponse> HealthAsync(EtcdBackend node, string query) =>
@@ -48,7 +51,8 @@ internal static class HealthMethods
     /// <summary>Sends the status, and each change of it.</summary>
     public static async Task WatchAsync(EtcdBackend node, EtcdExchange exchange)
     {
-        var isKnown = await exchange.ReadAsync<HealthCheckRequest>() is not { Service.Length: > 0 };
+        if (exchange.Login is null && exchange.Connection.Pending > MaxAnonymousCalls) throw EtcdException.TooManyRequests;
+        var isKnown = (await exchange.ReadSingleAsync<HealthCheckRequest>()).Service.Length == 0;
         using var end = exchange.LinkEnd();
         for (var sent = (HealthCheckResponse?)null; ; await Task.Delay(s_watchInterval, end.Token))
         {

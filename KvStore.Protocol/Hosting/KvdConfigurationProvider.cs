@@ -98,9 +98,13 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             OnReload();
             return null;
         }
-        catch (Exception failure) when (failure is FormatException or AggregateException)
+        catch (FormatException failure)
         {
             return failure;
+        }
+        catch (AggregateException failure)
+        {
+            return new AggregateException($"they are in effect, but the program has failed to reload them: {failure.GetBaseException().Message}");
         }
     }
 
@@ -117,7 +121,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             var changed = settings.Except(Data).Concat(Data.Except(settings)).Select(setting => setting.Key).Distinct()
                 .OrderByDescending(name => refusal.Message.Contains(name, StringComparison.OrdinalIgnoreCase))
                 .Select(name => $"'{(KvBytes)(source.Prefix + name.Replace(':', '/'))}'").ToList();
-            var keys = string.Join(", ", changed.Take(MaxNamedKeys)) + (changed.Count > MaxNamedKeys ? " and others" : "");
+            var keys = Data.Count == 0 ? "" : string.Join(", ", changed.Take(MaxNamedKeys)) + (changed.Count > MaxNamedKeys ? " and others" : "");
             throw new FormatException($"validation has failed{(keys is "" ? "" : $" after a change of {keys}")}: {refusal.Message}", refusal);
         }
     }
@@ -139,7 +143,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
 
     private void Report(Exception? failure, string? reason)
     {
-        var problem = reason is null ? null : $"the settings in '{source.Prefix}' of kvd are not current: {reason}";
+        var state = failure is AggregateException ? "have a problem" : "are not current";
+        var problem = reason is null ? null : $"the settings in '{source.Prefix}' of kvd {state}: {reason}";
         var isNew = problem is not null && problem != Problem;
         Problem = problem;
         if (failure is not null && !source.IsOptional && _firstAttempt.TrySetException(failure))

@@ -70,6 +70,16 @@ public static class KvdHostingExtensions
         return configuration.Add(new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine, validate));
     }
 
+    /// <summary>The same with an asynchronous validation. Without this overload, an async lambda would end the process with its exception.</summary>
+    [OverloadResolutionPriority(-1)]
+    public static IConfigurationBuilder AddKvd(
+        this IConfigurationBuilder configuration, string prefix, Func<IConfiguration, Task> validate, string? connection = null, bool optional = false,
+        Action<string>? onProblem = null)
+    {
+        ArgumentNullException.ThrowIfNull(validate);
+        return configuration.AddKvd(prefix, (IConfiguration next) => validate(next).GetAwaiter().GetResult(), connection, optional, onProblem);
+    }
+
     private static IServiceCollection WithClient(IServiceCollection services)
     {
         services.TryAddSingleton(provider => CreateClient(provider, null, null));

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -33,6 +34,9 @@ public sealed record RecordedChange
     /// <summary>When the change entered the log, in milliseconds since the Unix epoch.</summary>
     public long TimeMs { get; init; }
 
+    /// <summary>The same as a time in UTC.</summary>
+    public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(TimeMs);
+
     /// <summary>The revision of the record, or of its deletion.</summary>
     public WireRevision Revision { get; init; }
 
@@ -47,6 +51,11 @@ public sealed record RecordedChange
 
     /// <summary>The value of that record. Null if there was no record, or its value was too large to keep.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
+
+    /// <summary>The value as text. Null as for <see cref="Value"/>.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string? ValueText => Value is { } value ? Utf8Text.OfValue(value.Span) : null;
 
     /// <summary>The size of the value, also if it was not kept.</summary>
     public int ValueBytes { get; init; }
@@ -97,6 +106,11 @@ public sealed record RecordedChange
 /// <param name="Changes">The changes in the order of the log, oldest first.</param>
 public sealed record KeyHistory(ReadOnlyMemory<byte> Key, long CompleteSinceMs, IReadOnlyList<RecordedChange> Changes)
 {
+    /// <summary>The key as text.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string KeyText => Utf8Text.OfKey(Key.Span);
+
     /// <summary>Returns the change whose record the key had at a time, or null if it had none.</summary>
     /// <param name="timeMs">Not before <see cref="CompleteSinceMs"/>.</param>
     internal RecordedChange? At(long timeMs) =>

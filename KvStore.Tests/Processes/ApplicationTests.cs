@@ -226,6 +226,24 @@ internal sealed class ApplicationTests
     }
 
     [Test]
+    public async Task An_asynchronous_validation_refuses_too()
+    {
+        await Kv.PutAsync("files/Name", "shop");
+        using var settings = new ConfigurationManager();
+        settings["ConnectionStrings:kvd"] = _cluster.Endpoints;
+        settings.AddKvd("files/", async next =>
+        {
+            await Task.Yield();
+            ArgumentException.ThrowIfNullOrEmpty(next["Name"]);
+        }, onProblem: _ => { });
+        await using var services = HealthOf(settings);
+
+        await Kv.PutAsync("files/Name", "");
+        await Becomes(services, HealthStatus.Degraded, "'files/Name'");
+        settings["Name"].ShouldBe("shop");
+    }
+
+    [Test]
     public void A_prefix_without_settings_is_reported()
     {
         var problems = new ConcurrentQueue<string>();

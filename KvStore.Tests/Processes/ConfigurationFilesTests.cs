@@ -50,6 +50,14 @@ internal sealed class ConfigurationFilesTests
             .ShouldBe([".empty=", "a b/設定=780D0A", "bin=FF00", "c/設定=780D0A", "link=FF00"]);
     }
 
+    [Test]
+    public async Task Trim_removes_the_line_break_of_a_file_of_one_line()
+    {
+        Sh(@"printf '1\n' > a; printf '2\r\n' > b; printf '3\n4\n' > c; printf 5 > d; : > e");
+        (await SyncAsync("--trim")).Code.ShouldBe(0);
+        (await StoredAsync()).Select(record => record.ValueText).ShouldBe(["1", "2", "3\n4\n", "5", ""]);
+    }
+
     [TestCase(": > ../outside; ln -s ../outside bad", "outside")]
     [TestCase("mkdir .git; : > .git/config; ln -s .git/config bad", "outside")]
     [TestCase("ln -s nowhere bad", "link to 'nowhere'")]

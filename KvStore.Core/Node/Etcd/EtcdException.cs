@@ -73,7 +73,8 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(mes
         new(GrpcCode.Unavailable, "kvd: the history of the keys is not on yet") { Kind = EtcdFailure.HistoryIsOff };
 
     public static EtcdException ResponseTooLarge =>
-        new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB: read the range in pages, with a limit");
+        new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB: "
+            + "read the range in pages, with a limit, or leave out prev_kv");
 
     /// <summary>The client's own time limit has passed.</summary>
     internal static EtcdException DeadlineExceeded => new(GrpcCode.DeadlineExceeded, "context deadline exceeded");

@@ -18,6 +18,9 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     /// <summary>The real paths of the directories that are being read, from the root on. Each ends with a slash.</summary>
     private readonly List<string> _open = [];
 
+    /// <summary>Whether a file of one line loses its line break, which an editor has added.</summary>
+    public bool Trims { get; init; }
+
     /// <summary>It skips no file silently, because --prune would then delete its key.</summary>
     /// <exception cref="FormatException">It names the file that cannot be used.</exception>
     public WantedRecords Load()
@@ -73,6 +76,8 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (FileStatus.Of(real) is not { IsRegularFile: true }) throw new IOException("it is a pipe, a socket or a device. Move it away");
         if (key.Length > Limits.KeyBytes) throw new IOException($"its key would have more than {Limits.KeyBytes} bytes. Shorten its path");
         if (new FileInfo(real).Length > Limits.ValueBytes) throw new IOException($"a value has at most {Limits.ValueBytes >> 20} MiB. Move it away");
-        _wanted.Add(new WriteOperation(WriteKind.Put, key, InputFile.ReadBytes(real)));
+        ReadOnlyMemory<byte> value = InputFile.ReadBytes(real);
+        if (Trims && !value.IsEmpty && value.Span.IndexOf((byte)'\n') == value.Length - 1) value = value[..^(value.Span.EndsWith("\r\n"u8) ? 2 : 1)];
+        _wanted.Add(new WriteOperation(WriteKind.Put, key, value));
     }
 }

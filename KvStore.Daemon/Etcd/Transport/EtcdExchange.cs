@@ -51,7 +51,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
     public bool MayHaveWritten { get; set; }
 
-    /// <summary>Whether the calls from now on must also run if the client has left, or its time is over.</summary>
+    /// <summary>Whether the next call only undoes the client's own. It must also run if the client has left, or has lost its token.</summary>
     public bool IsCleaningUp { get; set; }
 
     public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
@@ -87,6 +87,14 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         {
             Reservation.Release(ReservationFor(message.Length));
         }
+    }
+
+    /// <summary>Reads a request of one message. A caller without a token may keep its connection, but not the memory of an unfinished one.</summary>
+    public async ValueTask<T> ReadSingleAsync<T>()
+        where T : class, IMessage<T>, new()
+    {
+        using var late = Login is null ? new CancellationTokenSource(Limits.HandshakeTimeoutMs) : null;
+        return await ReadAsync<T>(late?.Token ?? default) ?? new T();
     }
 
     /// <summary>Queues a message of the response. It leaves with <see cref="FlushAsync"/>, or at the end of the call.</summary>

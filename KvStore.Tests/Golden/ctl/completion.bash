@@ -93,7 +93,7 @@ _kvctl() {
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'sync') words='--prune --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'sync') words='--prune --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

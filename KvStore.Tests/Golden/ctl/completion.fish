@@ -138,6 +138,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from import' -l quiet -d 'print onl
 complete -c kvctl -n '__fish_seen_subcommand_from import' -l plan -d 'only list the keys that would be written and deleted'
 complete -c kvctl -n '__fish_seen_subcommand_from import' -l diff -d 'show the changed lines of the values even without a terminal'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l prune -d 'also delete the keys under PREFIX that SOURCE lacks'
+complete -c kvctl -n '__fish_seen_subcommand_from sync' -l trim -d 'for a directory: remove the line break from each file of one line'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l plan -d 'only list the keys that would be written and deleted'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l check -d 'as --plan, but exit with 10 if anything differs'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l diff -d 'show the changed lines of the values even without a terminal'

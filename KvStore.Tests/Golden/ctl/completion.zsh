@@ -281,6 +281,7 @@ _kvctl() {
             ) ;;
         'sync') offers=(
             '--prune:also delete the keys under PREFIX that SOURCE lacks'
+            '--trim:for a directory\: remove the line break from each file of one line'
             '--plan:only list the keys that would be written and deleted'
             '--check:as --plan, but exit with 10 if anything differs'
             '--diff:show the changed lines of the values even without a terminal'

@@ -41,13 +41,13 @@ internal sealed class EtcdAccessTests
     }
 
     [Test]
-    public async Task Only_five_methods_serve_a_caller_without_a_valid_token(
+    public async Task Only_six_methods_serve_a_caller_without_a_valid_token(
         [Values(null, "mine", "mine.AAAA", "all.")] string? token)
     {
         using var http = new ApiClient(_cluster.EtcdUrl(0));
         EtcdMethods.All.Where(method => method.IsPublic).Select(method => method.Name)
-            .ShouldBe(["Health/Check", "Cluster/MemberList", "Maintenance/Status", "Auth/AuthStatus", "Auth/Authenticate"]);
-        foreach (var method in EtcdMethods.All.Where(method => !method.IsPublic && method.Path != ""))
+            .ShouldBe(["Health/Check", "Health/Watch", "Cluster/MemberList", "Maintenance/Status", "Auth/AuthStatus", "Auth/Authenticate"]);
+        foreach (var method in EtcdMethods.All.Where(method => !method.IsPublic))
         {
             var reply = await http.SendAsync($"POST /v3/{method.Path}", """{"key":"YQ=="}""", token is null ? [] : [$"Authorization: {token}"]);
             reply.Expect(token is null ? 400 : 401).Text.ShouldContain(token is null ? "user name is empty" : "invalid auth token");
@@ -63,6 +63,19 @@ internal sealed class EtcdAccessTests
             (await RefusalOf(_mine.CallAsync<EmptyResponse>(method, new LeaderRequest { Name = Bytes("theirs/k") }))).ShouldBe(Denied, method);
         foreach (var method in (string[])["Election/Proclaim", "Election/Resign"])
             (await RefusalOf(_mine.CallAsync<EmptyResponse>(method, foreign))).ShouldBe(Denied, method);
+    }
+
+    [Test]
+    public async Task A_waiter_whose_token_is_revoked_gives_up_its_place()
+    {
+        var request = new LockRequest { Name = Bytes("revoked/lock") };
+        await _all.CallAsync<LockResponse>("Lock/Lock", request);
+        using var etcd = await _cluster.Etcd().LogInAsync("revoked", _cluster.Secret("revoked", "--prefix", "{etcd}revoked/"));
+        var waiting = etcd.CallAsync<LockResponse>("Lock/Lock", request);
+        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 2);
+        _cluster.Done("token", "revoke", "revoked");
+        (await SucceedsAsync(waiting)).ShouldBeFalse();
+        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 1);
     }
 
     [Test]

@@ -17,6 +17,7 @@ internal sealed class SyncCommand : CtlCommand
     private readonly Argument<string> _source = Parameters.Name("SOURCE", "directory, or file of NAME=VALUE lines");
     private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of each key, which ends with a separator such as /");
     private readonly Option<bool> _prune = Parameters.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
+    private readonly Option<bool> _trim = Parameters.Flag("--trim", "for a directory: remove the line break from each file of one line");
     private readonly Option<bool> _check = Parameters.Flag("--check", "as --plan, but exit with 10 if anything differs");
     private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
     private readonly PlanOptions _plan = new();
@@ -30,7 +31,7 @@ internal sealed class SyncCommand : CtlCommand
         Arguments.Add(_source);
         Arguments.Add(_prefix);
         _format.CompletionSources.Add("env", "dotenv");
-        foreach (var option in (Option[])[_prune, _plan.Plan, _check, _plan.Diff, _format, _yes]) Options.Add(option);
+        foreach (var option in (Option[])[_prune, _trim, _plan.Plan, _check, _plan.Diff, _format, _yes]) Options.Add(option);
     }
 
     public override string Details =>
@@ -42,10 +43,11 @@ internal sealed class SyncCommand : CtlCommand
         var (prefix, prunes) = (RawArguments.ToBytes(parse.GetRequiredValue(_prefix)), parse.GetValue(_prune));
         if (KeyPlan.IsInName(prefix[^1]))
             throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
-        var wanted = await LoadAsync(parse.GetRequiredValue(_source), parse.GetValue(_format), prefix, context);
+        var wanted = await LoadAsync(parse.GetRequiredValue(_source), parse.GetValue(_format), parse.GetValue(_trim), prefix, context);
         if (wanted.Count == 0 && prunes)
             throw new UsageException("the source is empty, so --prune would delete all keys: check its path, or use 'kvctl delete --prefix'");
 
+        context.RetryBriefly();
         await using var client = await context.ConnectAsync();
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         await plan.ScanAsync(client, prefix, context);
@@ -55,13 +57,14 @@ internal sealed class SyncCommand : CtlCommand
         return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
     }
 
-    private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(string source, string? format, byte[] prefix, CtlContext context)
+    private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(string source, string? format, bool trims, byte[] prefix, CtlContext context)
     {
         var isFolder = Directory.Exists(source);
         if (isFolder && format is not null) throw new UsageException($"--format is for a file, but '{source}' is a directory");
+        if (!isFolder && trims) throw new UsageException($"--trim is for a directory, but '{source}' is none");
         try
         {
-            if (isFolder) return new FolderRecords(source, prefix, context.Interrupted).Load().Puts;
+            if (isFolder) return new FolderRecords(source, prefix, context.Interrupted) { Trims = trims }.Load().Puts;
             await using var input = SnapshotPath.Open(source);
             var dialect = format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
             var puts = await EnvironmentRecords.LoadAsync(input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
