@@ -13,16 +13,17 @@ internal static class HistoryBugs
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
-        Told("history-ages-from-write", "a value ages from its replacement on", Head, "Items[excess + 1].TimeMs <= cutoff", "Items[excess].TimeMs <= cutoff"),
+        Told("history-ages-from-write", "a value ages from its replacement on", Head, "Items[excess + 1].TimeMs", "Items[excess].TimeMs"),
         Told("history-bridges-disable", "a disabled history does not continue", Head, "policy is null || LastIndex < policy.SinceIndex", "policy is null"),
         Told("history-shares-long-keys", "long keys have their own heads", Head, "SHA256.HashData(key).AsSpan(..HashBytes)", "new byte[HashBytes]"),
-        Told("history-forgets-silently", "a dropped head shortens its policy", Plan, "return isForgotten ?", "return isForgotten && excess < 0 ?"),
+        Told("history-forgets-silently", "a dropped head shortens its policy", Plan, "lastMs > policy!.CompleteMs", "false"),
         Told("history-takes-old-policy", "an outdated primary changes no policy", Policy, "wanted.Version <= current.Version", "wanted.Version == 0"),
-        Told("history-by-timestamp", "a merge has the log's time", Plan, "TimeMs = nowMs,\n", "TimeMs = info.Revision.Timestamp.WallMs,\n")
-            with { Story = $".{nameof(ClusterHistoryTests)}." },
+        Told(
+            "history-by-timestamp", "a merge has the log's time", Plan,
+            "!isLive && !wasLive", "(nowMs = info.Revision.Timestamp.WallMs) >= 0 && !isLive && !wasLive") with { Story = $".{nameof(ClusterHistoryTests)}." },
         Told(
             "history-skips-merges", "a merge is recorded", "KvStore.Core/Node/StateMachine/MergeRecords.cs",
-            "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(Planned.History.Read);") with { Story = $".{nameof(ClusterHistoryTests)}." },
+            "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.History.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
     ];
 
     private static PlantedBug Told(string name, string breaks, string file, string right, string wrong) =>

@@ -29,6 +29,13 @@ internal sealed class PlantedCatalogueTests
         .Select(edit => $"{edit.File}: {edit.Original}")
         .ShouldBeEmpty();
 
+    /// <summary>Only the slow tier compiles the bugs, and one that does not compile stops all of them.</summary>
+    [Test]
+    public void No_expression_is_a_fragment() => PlantedCatalogue.All.SelectMany(bug => bug.Edits)
+        .Where(edit => edit.IsExpression).Select(edit => edit.Original.TrimEnd())
+        .Where(text => text.StartsWith("return ", StringComparison.Ordinal) || text[^1] is ',' or '?' or ':' or '=' or '(')
+        .ShouldBeEmpty();
+
     [Test]
     public void All_bugs_fit_into_one_copy_of_the_sources()
     {
