@@ -39,7 +39,7 @@ internal sealed class ApiRequest : IDisposable
         RefuseUndeclared();
         Subject = route.HasKey ? KeyOf(exchange.Path[route.Stem.Length..]) : null;
         Principal = principal ?? new Principal(Identity.Probe, Connection.Origin);
-        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout);
+        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout, exchange.Trace);
     }
 
     public ApiContext Node { get; }

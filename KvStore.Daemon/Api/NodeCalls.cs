@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Api;
 
 /// <summary>Sends native requests to the node, on behalf of one HTTP request. Each fails only with a <see cref="KvException"/>.</summary>
 /// <param name="timeout">The time limit of each request.</param>
-internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Principal principal, TimeSpan timeout) : IPollTransport
+internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Principal principal, TimeSpan timeout, TraceContext trace) : IPollTransport
 {
     public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(5);
 
@@ -23,7 +23,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
     bool IPollTransport.IsClosed => false;
 
-    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout);
+    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace);
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
 
@@ -46,6 +46,10 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
     public Task<LeasesReply> LeasesAsync(LeasesRequest request) =>
         Send(new OtherRequest(FrameType.Leases, request.Encode), FrameType.LeasesReply, LeasesReply.Decode);
+
+    public Task<SizesReply> SizesAsync(SizesRequest request) => Send(new OtherRequest(FrameType.Sizes, request.Encode), FrameType.SizesReply, SizesReply.Decode);
+
+    public Task<ActivityReply> ActivityAsync() => Send(new OtherRequest(FrameType.Activity), FrameType.ActivityReply, ActivityReply.Decode);
 
     /// <param name="id">A strong write without one gets one of the node's.</param>
     public Task<WriteResult[]> WriteAsync(WriteOperation[] operations, WriteMode mode = WriteMode.Strong, IdempotencyId id = default, bool perPartition = false)
@@ -76,7 +80,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     private Task<T> Send<TBody, T>(TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0)
         where TBody : struct, IRequestBody
     {
-        var call = new Request<T>(connection, due, decode);
+        var call = new Request<T>(this, connection, due, decode);
         var context = new RequestContext
         {
             Sink = call,
@@ -84,14 +88,17 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
             DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
             Principal = principal,
             Client = connection.Address,
+            Trace = trace,
         };
         using var body = new FrameBuffer();
         request.Encode(body);
         return call.Submit(node.Host, new RequestFrame { Type = request.Type, Body = body.Written, Context = context });
     }
 
+    private void NoteError(KvError error) => node.Host.Activity.OnError(principal.Author, error);
+
     /// <param name="due">The type of the answer.</param>
-    private sealed class Request<T>(ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode)
+    private sealed class Request<T>(NodeCalls calls, ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode)
         : LocalRequest<T>(connection.Reservation, connection.Loop)
     {
         /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
@@ -101,15 +108,18 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         public override int CapacityBytes =>
             (int)Math.Max(ClientMemory.StepBytes, connection.Memory.ResponseCapacityBytes);
 
-        /// <summary>The answer to a write must not become a refusal, and that to a poll is dropped at once.</summary>
+        /// <summary>The answer to a write must not become a refusal, and that to a poll is dropped at once. Sizes have their own memory.</summary>
         protected override bool NeedsMemory(in Answer answer) =>
-            answer.Type is not (FrameType.WriteReply or FrameType.ChangesReply);
+            answer.Type is not (FrameType.WriteReply or FrameType.ChangesReply or FrameType.SizesReply);
 
         protected override bool TryRead(in Answer answer, [MaybeNullWhen(false)] out T result) =>
             answer.TryRead(due, decode, out result);
 
-        protected override Exception FailureOf(ErrorReply error) => new KvException(
-            error, due == FrameType.WriteReply && error.Outcome == Outcome.None ? Outcome.Unknown : error.Outcome);
+        protected override Exception FailureOf(ErrorReply error)
+        {
+            calls.NoteError(error.Code);
+            return new KvException(error, due == FrameType.WriteReply && error.Outcome == Outcome.None ? Outcome.Unknown : error.Outcome);
+        }
 
         protected override Exception NoMemory() => ApiErrors.NoMemory();
     }

@@ -123,6 +123,7 @@ internal static class DevCommand
                 [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
                 [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
                 [Settings.Etcd.EnvironmentVariable] = $"{etcd}",
+                [Settings.OtlpEndpoint.EnvironmentVariable] = Environment.GetEnvironmentVariable(Settings.OtlpEndpoint.EnvironmentVariable) ?? "",
             },
             Flags =
             [

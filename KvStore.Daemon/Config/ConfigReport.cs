@@ -24,6 +24,7 @@ public static class ConfigReport
         if (value.Setting == Settings.TlsCertFile) return config.TlsCertFile ?? "";
         if (value.Setting == Settings.TlsKeyFile) return config.TlsKeyFile ?? "";
         if (value.Setting == Settings.TlsClientCaFile) return config.TlsClientCaFile ?? "";
+        if (value.Setting == Settings.OtlpEndpoint) return config.OtlpEndpoint?.AbsoluteUri ?? "(off)";
         if (value.Setting == Settings.Members) return string.Join(", ", config.Cluster?.Members ?? []);
         if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;
         return value.Setting == Settings.DataDirectory ? config.DataDirectory : value.Text;

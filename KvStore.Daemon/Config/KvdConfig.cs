@@ -120,6 +120,9 @@ public sealed record KvdConfig
 
     public required long SlowRequestMs { get; init; }
 
+    /// <summary>The URL to which the node sends traces. Null if it sends none.</summary>
+    internal Uri? OtlpEndpoint { get; init; }
+
     /// <summary>Every setting's text and origin, in the order of <see cref="Settings.All"/>, as they were read.</summary>
     public required IReadOnlyList<ConfigValue> Values { get; init; }
 
@@ -178,6 +181,7 @@ public sealed record KvdConfig
             MaxPartitionUncommittedBytes = (int)ConfigValues.Bytes(reader[Settings.UncommittedPerPartition], 1 << 20, 1 << 30),
             MaxUncommittedBytes = ConfigValues.Bytes(reader[Settings.Uncommitted], 1 << 20, 1L << 40),
             SlowRequestMs = ConfigValues.Milliseconds(reader[Settings.SlowRequest], 0, LongestIntervalMs),
+            OtlpEndpoint = ReadCollector(reader[Settings.OtlpEndpoint]),
             Values = reader.Values,
             Warnings = reader.Warnings,
         };
@@ -191,6 +195,13 @@ public sealed record KvdConfig
         var written = ConfigValues.Address(value);
         return (written, ListenAddress.Of(value, written, sources.Resolve));
     }
+
+    /// <summary>A URL without a path gets OTLP's path for traces.</summary>
+    private static Uri? ReadCollector(ConfigValue value) =>
+        value.Text.Length == 0 ? null
+        : Uri.TryCreate(value.Text, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", UserInfo: "" }
+            ? url.AbsolutePath == "/" ? new Uri(url, "/v1/traces") : url
+            : throw ConfigValues.Refuse(value, "the URL of a collector that takes OTLP over HTTP, such as http://127.0.0.1:4318, without a user name");
 
     private static HostPort? ReadAdvertise(ConfigValue value, HostPort listen, IPEndPoint listenOn)
     {

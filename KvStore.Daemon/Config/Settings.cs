@@ -60,6 +60,8 @@ public static class Settings
     public static readonly Setting Uncommitted = new("limits", "uncommitted", "128MiB");
     public static readonly Setting SlowRequest = new("limits", "slow_request", "100ms");
 
+    internal static readonly Setting OtlpEndpoint = new("tracing", "otlp_endpoint", "");
+
     /// <summary>In the order in which reports and the configuration file show them.</summary>
     public static readonly IReadOnlyList<Setting> All =
     [
@@ -72,6 +74,7 @@ public static class Settings
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,
+        OtlpEndpoint,
     ];
 
     private static string HostName()

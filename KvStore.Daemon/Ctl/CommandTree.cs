@@ -42,7 +42,7 @@ internal sealed class CommandTree
         Add("Services", new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
-            new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
+            new DuCommand(), new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
         Add("Other", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
     }
 
@@ -50,7 +50,7 @@ internal sealed class CommandTree
     public static string[] Everyday =>
     [
         "put", "get", "delete", "scan", "export", "import", "history show", "rollback", "exec", "watch", "lock", "cluster init", "cluster join",
-        "cluster status", "snapshot save", "snapshot restore", "token create", "top", "doctor",
+        "cluster status", "snapshot save", "snapshot restore", "token create", "top", "du", "doctor",
     ];
 
     public ToolCommand Root { get; }

@@ -61,7 +61,8 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     public async Task<KvClient> ConnectAsync(IdempotencyId id = default)
     {
         var client = await ConnectAsync(ClientOptions with { CoordinatorOnly = true });
-        if (id.IsNone || client.ClusterTimeMs == 0 || id.NotAfterMs <= client.ClusterTimeMs + IdempotencyId.LongestMs) return client;
+        if (id.NotAfterMs == IdempotencyId.NoExpiry || client.ClusterTimeMs == 0 || id.NotAfterMs <= client.ClusterTimeMs + IdempotencyId.LongestMs)
+            return client;
         await client.DisposeAsync();
         throw new UsageException($"the id {id} expires more than an hour from now: use a TIME at most one hour ahead");
     }

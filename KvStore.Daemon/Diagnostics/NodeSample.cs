@@ -48,6 +48,8 @@ public sealed record NodeSample
     /// <summary>The start time of the newest nightly snapshot on this host, or null if there is none.</summary>
     public DateTime? NewestSnapshot { get; init; }
 
+    internal IReadOnlyList<TokenCounts> Tokens { get; init; } = [];
+
     internal BackupReport Backup { get; init; } = BackupReport.None;
 
     /// <summary>Samples a running node. <see cref="Totals"/> covers only this node.</summary>

@@ -80,6 +80,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         var check = EtcdValidation.Of(call);
         if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
+        if (exchange.Login?.Principal?.Author is { } client) Host.Activity.OnEtcdCall(client, check);
         if (!exchange.IsCleaningUp) Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
         var timeout = exchange.Timeout < s_timeout && !exchange.IsCleaningUp ? exchange.Timeout.Value : s_timeout;
@@ -234,6 +235,7 @@ internal sealed class EtcdBackend : IDisposable
             Principal = s_listener,
             Author = exchange?.Login?.Principal?.Author,
             Client = exchange?.Connection.Address ?? default,
+            Trace = exchange?.Http.Trace ?? default,
         };
         pending.Submit(Host, new RequestFrame { Type = type, Body = body, Context = context });
     }

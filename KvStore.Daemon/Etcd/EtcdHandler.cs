@@ -53,6 +53,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
         catch (EtcdException failure)
         {
+            node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, failure.Code);
             return failure.Kind == EtcdFailure.TooManyRequests ? Overloaded(failure) : failure;
         }
         catch (Exception end) when (end is OperationCanceledException or IOException)

@@ -4,9 +4,16 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>Records the node's requests and syncs in its metrics.</summary>
-internal sealed class MetricsObserver(NodeMetrics metrics) : INodeObserver
+/// <summary>Records the node's requests and syncs in its metrics and traces.</summary>
+/// <param name="traces">Null if the node exports none.</param>
+internal sealed class MetricsObserver(NodeMetrics metrics, RequestSampler sampler, TraceExport? traces) : INodeObserver
 {
+    bool INodeObserver.ExportsTraces => traces is not null;
+
+    void INodeObserver.OnTraced(TracedRequest request) => traces?.Add(request);
+
+    ActivityReply INodeObserver.ReadActivity(ActivityFilter filter) => sampler.Read(filter);
+
     public void OnRequest(RequestKind kind, bool majority, KvError error, Outcome outcome, long durationNs)
     {
         var read = kind is RequestKind.Get or RequestKind.MultiGet or RequestKind.Scan;

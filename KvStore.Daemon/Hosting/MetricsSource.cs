@@ -18,6 +18,7 @@ internal static class MetricsSource
             FramesReceived = host.FramesReceived,
             FramesSent = host.FramesSent,
             AccessRefusals = host.AccessRefusals,
+            Tokens = [.. host.Activity.Counts],
         };
     }
 }

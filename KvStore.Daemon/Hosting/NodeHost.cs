@@ -49,6 +49,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly EventLoops _loops;
     private readonly NodeMetrics _metrics = new(BuildInfo.Version);
     private readonly long _startedMs = Environment.TickCount64;
+    private readonly TraceExport? _traces;
+    private readonly Timer _samplerTimer;
     private readonly NodeRunner _runner;
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
@@ -90,7 +92,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         StartReserve.Release(files, config.DataDirectory);
         _loops = new EventLoops(options.Shards, fatal);
         var platform = new OsPlatform(config, files, _clock, fatal);
-        _runner = new NodeRunner(config.DataDirectory, options, platform, _loops, new MetricsObserver(_metrics), _log);
+        Activity = new ClientActivity(_clock);
+        _samplerTimer = WholeSeconds.Every(Activity.Sampler.Tick);
+        _traces = config.OtlpEndpoint is { } collector ? new TraceExport(collector, config.NodeName, _clock, _log) : null;
+        _runner = new NodeRunner(config.DataDirectory, options, platform, _loops, new MetricsObserver(_metrics, Activity.Sampler, _traces), _log);
         Lifecycle = new NodeLifecycle(config, options, platform, _runner, _log);
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
@@ -104,6 +109,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public string Name => _config.NodeName;
 
     public OverviewSource Overview { get; }
+
+    public ClientActivity Activity { get; }
 
     /// <summary>
     /// A node of an open cluster answers TLS, too, because the caller may know that the cluster is secured by now. An empty node answers with a random key, so
@@ -227,6 +234,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public void Handle(in RequestFrame request)
     {
         var principal = request.Context.Principal;
+        if (principal?.Author is { } client) Activity.OnRequest(client, request.Type, request.Body);
         if (Authorization.FaultOf(principal, request.Type, request.Body) is { } fault)
         {
             if (fault.Code == KvError.Unauthorized) NoteRefusal(principal?.Origin ?? "an unknown caller", fault.Message);
@@ -323,6 +331,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _loops.Dispose();
         _http?.DisposeAsync().AsTask().GetAwaiter().GetResult();
         Overview.Dispose();
+        _samplerTimer.Dispose();
+        _traces?.Dispose();
         _metrics.Dispose();
         _lock.Dispose();
     }

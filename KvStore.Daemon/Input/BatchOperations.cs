@@ -42,6 +42,7 @@ internal static class BatchOperations
         byte[]? key = null;
         JsonProperty? value = null;
         var (ttlMs, returnsPrevious) = (0L, false);
+        (long? Min, long? Max) bounds = default;
         var conditions = new List<(string Field, WriteCondition Condition)>();
         foreach (var field in operation.EnumerateObject())
         {
@@ -56,6 +57,12 @@ internal static class BatchOperations
                 case "value":
                     value = field;
                     break;
+                case "min":
+                    bounds.Min = AmountOf(field);
+                    break;
+                case "max":
+                    bounds.Max = AmountOf(field);
+                    break;
                 case "ttl":
                     if (!DurationText.TryParse(JsonFields.Text(field), out ttlMs) || ttlMs == 0)
                         throw new FormatException("\"ttl\" must be a duration such as \"30s\" or \"7d\"");
@@ -67,22 +74,23 @@ internal static class BatchOperations
                     returnsPrevious = Flag(field);
                     break;
                 default:
-                    throw JsonFields.Unknown(field, "op, key, value, ttl, if_absent, if_present, if_version, print_old");
+                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, if_absent, if_present, if_version, print_old");
             }
         }
 
         if (conditions is [var first, var second, ..]) throw new FormatException($"\"{first.Field}\" and \"{second.Field}\" cannot be used together");
-        return Checked(kind, key, value, (ulong)ttlMs, conditions.FirstOrDefault().Condition) with { ReturnsPrevious = returnsPrevious };
+        return Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition) with { ReturnsPrevious = returnsPrevious };
     }
 
-    private static WriteOperation Checked(WriteKind? kind, byte[]? key, JsonProperty? value, ulong ttlMs, WriteCondition condition)
+    private static WriteOperation Checked(WriteKind? kind, byte[]? key, JsonProperty? value, (long? Min, long? Max) bounds, ulong ttlMs, WriteCondition condition)
     {
         if (kind is not { } known) throw new FormatException("\"op\" is missing");
         key = JsonFields.RequiredKey(key);
         var operation = known switch
         {
+            WriteKind.Add => WriteOperation.AddWithin(key, value is { } number ? AmountOf(number) : 1, bounds.Min, bounds.Max),
+            _ when bounds != default => throw new FormatException("only an add has \"min\" or \"max\""),
             WriteKind.Put => new WriteOperation(known, key, JsonFields.RequiredValue(value is { } bytes ? JsonFields.Bytes(bytes) : null)),
-            WriteKind.Add => WriteOperation.Add(key, value is { } number ? AmountOf(number.Value) : 1),
             _ when value is not null || ttlMs != 0 =>
                 throw new FormatException($"a {(known == WriteKind.Check ? "check" : "delete")} has neither \"value\" nor \"ttl\""),
             WriteKind.Check when condition == WriteCondition.None =>
@@ -112,10 +120,9 @@ internal static class BatchOperations
     };
 
     /// <summary>A string is accepted as well, because many JSON tools round numbers above 2^53.</summary>
-    private static long AmountOf(JsonElement value) =>
-        Amounts.TryParse(value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText(), out var amount)
-            ? amount
-            : throw new FormatException($"the \"value\" of an add must be {Amounts.Expected}, not {JsonFields.Shown(value.GetRawText())}");
+    private static long AmountOf(JsonProperty field) =>
+        Amounts.Parse(field.Value.ValueKind == JsonValueKind.String ? field.Value.GetString()! : field.Value.GetRawText())
+        ?? throw new FormatException($"the \"{field.Name}\" of an add must be {Amounts.Expected}, not {JsonFields.Shown(field.Value.GetRawText())}");
 
     private static bool Flag(JsonProperty field) => field.Value.ValueKind is JsonValueKind.True or JsonValueKind.False
         ? field.Value.GetBoolean()

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Input;
 /// <summary>Idempotency ids as people and scripts write them.</summary>
 internal static class RequestIds
 {
-    public const string Expected = "TIME:NAME, a Unix time in milliseconds and a name of 1 to 56 bytes";
+    public const string Expected = "a UUID, or TIME:NAME with a Unix time in milliseconds and a name of 1 to 56 bytes";
 
     /// <summary>A smaller time was given in seconds by mistake.</summary>
     private const ulong MinMs = 100_000_000_000;

@@ -64,6 +64,7 @@ internal static class Authorization
         FrameType.Leases => Covers(token, LeasesRequest.Decode(body).Prefix.Span),
         FrameType.History => Covers(token, HistoryRequest.Decode(body).Keys),
         FrameType.KeyHistory => Covers(token, KeyHistoryRequest.Decode(body).Prefix.Span),
+        FrameType.Sizes => Covers(token, SizesRequest.Decode(body).Prefix.Span),
         FrameType.Explain => Covers(token, ExplainRequest.Decode(body).Key.Span),
         FrameType.Write => Covers(token, WriteRequestView.Decode(body)),
         FrameType.Export or FrameType.Cut or FrameType.Tokens => token.Prefixes.Count == 0,

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -38,6 +39,9 @@ internal interface IListenerHost
 
     /// <summary>The error that clients and peers get while the store is closed.</summary>
     (KvError Code, string Message) WhyNot { get; }
+
+    /// <summary><see cref="Handle"/> notes the requests of clients here. The listeners note errors and etcd's calls.</summary>
+    ClientActivity Activity { get; }
 
     /// <summary>Returns the <see cref="StatusReply.EtcdListen"/> that a member has last reported since this node's start.</summary>
     /// <returns>Null if this node still expects the report. Empty if the member is down, and has sent none.</returns>

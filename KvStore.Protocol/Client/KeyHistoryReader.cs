@@ -32,7 +32,7 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
     {
         var needsPolicy = first.Scope != HistoryScope.Policies;
         if (!IsSupported && needsPolicy) throw NotEnabled(first.Prefix.Span);
-        var isInOne = first.Scope == HistoryScope.Key || KeyPartition.TagOf(first.Prefix.Span).Length < first.Prefix.Length;
+        var isInOne = first.Scope == HistoryScope.Key || KeyPartition.HasTag(first.Prefix.Span);
         var next = !IsSupported ? null : isInOne ? first with { Partition = KeyPartition.Of(first.Prefix.Span, partitions) } : first;
         while (next is { } request)
         {

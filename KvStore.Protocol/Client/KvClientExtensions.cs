@@ -44,6 +44,23 @@ public static partial class KvClientExtensions
         this KvClient client, KvBytes key, long amount, WriteOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.AddAsync(key.Encode(nameof(key)), amount, options, cancellation), cancellation);
 
+    /// <summary>Adds to a counter, and returns the sum. If the sum would be below the min or above the max, it changes nothing, and returns null.</summary>
+    /// <exception cref="KvException">As for <see cref="KvClient.AddAsync"/>.</exception>
+    public static async ValueTask<long?> AddWithinAsync(
+        this KvClient client, KvBytes key, long amount, long? min = null, long? max = null, WriteOptions options = default,
+        CancellationToken cancellation = default)
+    {
+        Require.NoCondition(options);
+        try
+        {
+            return (await client.BatchAsync([WriteOperation.AddWithin(key, amount, min, max)], options, cancellation).ConfigureAwait(false))[0].Sum;
+        }
+        catch (KvException failure) when (failure.Code == KvError.ConditionFailed)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Applies 1 to 1,000 operations atomically, and returns their results. The keys must share a partition: give them one {hash tag}.</summary>
     public static ValueTask<WriteResult[]> BatchAsync(
         this KvClient client, IEnumerable<WriteOperation> operations, WriteOptions options = default, CancellationToken cancellation = default) =>

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Diagnostics;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -32,12 +31,5 @@ internal static class RequestActivity
         if (failure.Outcome != Outcome.None) activity.SetTag("kvd.outcome", failure.Outcome.Name());
     }
 
-    public static TraceContext ContextOf(Activity activity)
-    {
-        Span<byte> ids = stackalloc byte[16 + 8];
-        activity.TraceId.CopyTo(ids[..16]);
-        activity.SpanId.CopyTo(ids[16..]);
-        return new TraceContext(
-            BinaryPrimitives.ReadUInt128BigEndian(ids), BinaryPrimitives.ReadUInt64BigEndian(ids[16..]), (byte)activity.ActivityTraceFlags);
-    }
+    public static TraceContext ContextOf(Activity activity) => TraceContext.Of(activity.Context);
 }

@@ -46,6 +46,17 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <param name="number">A level that this release supports.</param>
     public static FeatureLevel Of(byte number) => s_all[number - 1];
 
+    /// <summary>Checks that all members know a request. One that stores nothing need not wait until the upgrade is final.</summary>
+    /// <exception cref="Client.KvException">A member may run an older release.</exception>
+    internal void RequireSupport(byte number, string feature)
+    {
+        if (Trial >= number) return;
+        throw new Client.KvException(KvError.UnsupportedVersion, $"{feature} need release {Of(number).Release} on all nodes")
+        {
+            Advice = "upgrade all nodes: 'kvctl cluster status' shows their releases",
+        };
+    }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(ref WireWriter writer)
     {

@@ -8,7 +8,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// Identifies a strong write, so that it takes effect at most once, however often it is sent. It carries its own expiry, which a retry cannot change.
 /// <code>u64 not after (milliseconds since the Unix epoch), 1 to 56 bytes of name</code>
-/// As text: <c>1795360600000:order-7</c>.
+/// As text: <c>1795360600000:order-7</c>. An id from <see cref="Of(Guid)"/> has no expiry of its own.
 /// </summary>
 /// <param name="Encoded">The bytes of the id. Empty = no id.</param>
 public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded)
@@ -21,7 +21,11 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
     /// </summary>
     public const ulong LongestTakenMs = 24 * LongestMs;
 
+    /// <summary>Stands in place of the expiry. The cluster remembers such an id for <see cref="LongestMs"/> from its first use.</summary>
+    internal const ulong NoExpiry = ulong.MaxValue;
+
     private const int NameAt = sizeof(ulong);
+    private const int UuidBytes = 16;
 
     public bool IsNone => Encoded.IsEmpty;
 
@@ -37,6 +41,11 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
         return new IdempotencyId(encoded);
     }
 
+    /// <summary>
+    /// Returns the id for a UUID. A repeat within one hour of the first use gets the first outcome, and a later one is a new write.
+    /// </summary>
+    public static IdempotencyId Of(Guid uuid) => Of(NoExpiry, uuid.ToByteArray(bigEndian: true));
+
     /// <summary>Returns the expiry of an encoded id.</summary>
     public static ulong EndOf(ReadOnlySpan<byte> encoded) => BinaryPrimitives.ReadUInt64LittleEndian(encoded);
 
@@ -45,14 +54,17 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
 
     public static bool TryParse(ReadOnlySpan<byte> text, out IdempotencyId id)
     {
-        id = default;
+        id = Guid.TryParse(text, out var uuid) && uuid != Guid.Empty ? Of(uuid) : default;
+        if (!id.IsNone) return true;
         var colon = text.IndexOf((byte)':');
         if (colon < 0 || !HasLength(NameAt + text.Length - colon - 1)) return false;
         if (!ulong.TryParse(text[..colon], NumberStyles.None, CultureInfo.InvariantCulture, out var notAfterMs)) return false;
-        id = Of(notAfterMs, text[(colon + 1)..]);
+        id = Of(Math.Min(notAfterMs, NoExpiry - 1), text[(colon + 1)..]);
         return true;
     }
 
     public override string ToString() =>
-        IsNone ? "" : string.Create(CultureInfo.InvariantCulture, $"{NotAfterMs}:{Encoding.UTF8.GetString(Encoded.Span[NameAt..])}");
+        IsNone ? ""
+        : NotAfterMs == NoExpiry && Encoded.Length == NameAt + UuidBytes ? $"{new Guid(Encoded.Span[NameAt..], bigEndian: true)}"
+        : string.Create(CultureInfo.InvariantCulture, $"{NotAfterMs}:{Encoding.UTF8.GetString(Encoded.Span[NameAt..])}");
 }

@@ -66,6 +66,11 @@ public readonly record struct WriteOperation(
     /// </summary>
     public static WriteOperation Add(ReadOnlyMemory<byte> key, long amount) => new(WriteKind.Add, key, BytesOf(amount));
 
+    /// <summary>An add that fails with <see cref="KvError.ConditionFailed"/> if the sum would be below the min or above the max. Null is no bound.</summary>
+    public static WriteOperation AddWithin(KvBytes key, long amount, long? min = null, long? max = null) => new(
+        WriteKind.Add, key.Encode(nameof(key)),
+        (min, max) is (null, null) ? BytesOf(amount) : (byte[])[.. BytesOf(amount), .. BytesOf(min ?? long.MinValue), .. BytesOf(max ?? long.MaxValue)]);
+
     /// <summary>Creates a lease. It fails if the id is in use.</summary>
     /// <param name="name">A key. It selects the partition of the lease, and the token must allow it. It needs no record.</param>
     /// <param name="id">A random number other than 0, which is used only once.</param>

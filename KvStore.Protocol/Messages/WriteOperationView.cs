@@ -74,6 +74,14 @@ public readonly ref partial struct WriteOperationView
     /// <summary>The amount of an add, or the time to live of a grant in milliseconds. The operation must have no <see cref="Fault"/>.</summary>
     public long Number => BinaryPrimitives.ReadInt64LittleEndian(Value);
 
+    /// <summary>Whether it is an add whose amount is followed by its <see cref="Bounds"/>. That needs <see cref="FeatureLevel.Retention"/>.</summary>
+    internal bool HasBounds => Kind == WriteKind.Add && Value.Length == 3 * sizeof(long);
+
+    /// <summary>The least and the greatest sum that an add may have.</summary>
+    internal (long Min, long Max) Bounds => HasBounds
+        ? (BinaryPrimitives.ReadInt64LittleEndian(Value[sizeof(long)..]), BinaryPrimitives.ReadInt64LittleEndian(Value[(2 * sizeof(long))..]))
+        : (long.MinValue, long.MaxValue);
+
     /// <summary>The name of the token that has sent a grant. The primary puts it behind the time to live. It may be empty.</summary>
     internal ReadOnlySpan<byte> Owner => Value[sizeof(long)..];
 
@@ -91,7 +99,8 @@ public readonly ref partial struct WriteOperationView
     {
         _ when (Flags & OperationFlags.Lease) != 0 && Lease == 0 => "0 is not the id of a lease",
         WriteKind.Put => null,
-        WriteKind.Add => Value.Length == sizeof(long) && Lease == 0 ? null : "an add has an amount of 8 bytes, and no lease",
+        WriteKind.Add when Bounds.Min > Bounds.Max => "the min of an add is above its max",
+        WriteKind.Add => (Value.Length == sizeof(long) || HasBounds) && Lease == 0 ? null : "an add has an amount of 8 bytes, perhaps bounds, and no lease",
         DeleteRange => Flags == OperationFlags.None && EtcdKeys.Contains(Key) && EtcdKeys.Contains(Value) && Key.SequenceCompareTo(Value) <= 0
             ? null
             : "a range has two ordered etcd keys, and no flag",

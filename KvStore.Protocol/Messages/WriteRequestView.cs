@@ -95,16 +95,21 @@ public readonly ref partial struct WriteRequestView
     /// <summary>Checks that a cluster at a feature level may log all operations. Null if it may.</summary>
     public RequestFault? CheckLevel(byte level)
     {
-        if (level >= FeatureLevel.Coordination) return null;
+        if (level >= FeatureLevel.Retention) return null;
+        if (!RequestId.IsEmpty && IdempotencyId.EndOf(RequestId) == IdempotencyId.NoExpiry)
+            return NeedsLevel("idempotency keys without a time", FeatureLevel.Retention);
         foreach (var operation in this)
         {
-            if (operation.NeedsCoordination)
-                return new RequestFault(KvError.UnsupportedVersion,
-                    $"leases, locks, add, if-present and previous values need feature level {FeatureLevel.Coordination}, and the cluster's upgrade is not "
-                    + "final: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+            if (operation.HasBounds) return NeedsLevel("the min and max of an add", FeatureLevel.Retention);
+            if (level < FeatureLevel.Coordination && operation.NeedsCoordination)
+                return NeedsLevel("leases, locks, add, if-present and previous values", FeatureLevel.Coordination);
         }
 
         return null;
+
+        static RequestFault NeedsLevel(string features, byte needed) => new(
+            KvError.UnsupportedVersion,
+            $"{features} need feature level {needed}, and the cluster's upgrade is not final: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
     }
 
     public WriteOperations GetEnumerator() => new(Count, Operations);

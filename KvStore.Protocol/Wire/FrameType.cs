@@ -129,6 +129,14 @@ public enum FrameType : byte
     /// <summary>Drops the recorded changes of one key. The body is the key.</summary>
     PurgeHistory = 0x86,
     PurgeHistoryReply = 0x87,
+
+    /// <summary>Counts the keys and bytes in each folder under a prefix.</summary>
+    Sizes = 0x88,
+    SizesReply = 0x89,
+
+    /// <summary>Asks for the busiest clients and keys.</summary>
+    Activity = 0x8a,
+    ActivityReply = 0x8b,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -27,6 +27,9 @@ public static class KeyPartition
     /// <summary>The top log2(P) bits of the hash; <paramref name="partitionCount"/> is a power of two above 1.</summary>
     public static ushort Of(ReadOnlySpan<byte> key, int partitionCount) => (ushort)(HashOf(key) >> (64 - BitOperations.Log2((uint)partitionCount)));
 
+    /// <summary>Whether a prefix has a whole hash tag, so that all its keys lie in one partition.</summary>
+    internal static bool HasTag(ReadOnlySpan<byte> prefix) => TagOf(prefix).Length < prefix.Length;
+
     /// <summary>The ring position at which a partition begins: the smallest hash of its keys.</summary>
     public static ulong StartOf(int partition, int partitionCount) => (ulong)partition << (64 - BitOperations.Log2((uint)partitionCount));
 }

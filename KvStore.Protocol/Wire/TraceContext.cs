@@ -1,4 +1,6 @@
+using System.Buffers.Binary;
 using System.ComponentModel;
+using System.Diagnostics;
 
 namespace KvStore.Protocol.Wire;
 
@@ -13,4 +15,18 @@ public readonly record struct TraceContext(UInt128 TraceId, ulong SpanId, byte F
 
     /// <summary>Trace ids with only zeros are invalid for W3C, so they mean "no trace" here.</summary>
     public bool IsNone => TraceId == UInt128.Zero;
+
+    /// <summary>Whether the caller records this trace.</summary>
+    internal bool IsSampled => (Flags & 1) != 0 && !IsNone;
+
+    /// <summary>Parses a traceparent header. As W3C requires, a malformed one counts as absent.</summary>
+    internal static TraceContext Parse(string? traceParent) => ActivityContext.TryParse(traceParent, null, out var context) ? Of(context) : default;
+
+    internal static TraceContext Of(in ActivityContext context)
+    {
+        Span<byte> ids = stackalloc byte[16 + 8];
+        context.TraceId.CopyTo(ids[..16]);
+        context.SpanId.CopyTo(ids[16..]);
+        return new TraceContext(BinaryPrimitives.ReadUInt128BigEndian(ids), BinaryPrimitives.ReadUInt64BigEndian(ids[16..]), (byte)context.TraceFlags);
+    }
 }

@@ -177,6 +177,27 @@ public sealed class IdempotencyTableTests
         }
     }
 
+    [Test]
+    public void A_UUID_counts_for_an_hour_from_its_first_use([Values] bool isFlushed)
+    {
+        IdempotencyTable.LoadBound(_store);
+        var id = IdempotencyId.Of(Guid.NewGuid());
+        var first = ApplyAt(5);
+        ApplyAt(64).ShouldBe(first);
+        using (var system = _store.PinSystem())
+            (IdempotencyTable.LongLivedBytes(system, (long)MinuteMs) > 0, IdempotencyTable.LongLivedBytes(system, 65 * (long)MinuteMs)).ShouldBe((true, 0));
+        var second = ApplyAt(65);
+        second.Current.ShouldNotBe(first.Current);
+        ApplyAt(124).ShouldBe(second);
+        _store.IdBound.Covers(ulong.MaxValue).ShouldBeFalse("other ids must still need no table");
+
+        PartitionStateMachine.Outcome ApplyAt(ulong minute)
+        {
+            if (isFlushed) _sim.Engine.FlushAll();
+            return _store.ApplyWrite(Ticks(minute), id, [Put("k", "v")]);
+        }
+    }
+
     private PartitionStateMachine.Outcome ApplyUntil(ulong minute, string id) =>
         _store.ApplyWrite(Ticks(1), IdempotencyId.Of(minute * MinuteMs, Records.Key(id)), [Put("k", "v")]);
 

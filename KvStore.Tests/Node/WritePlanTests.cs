@@ -59,6 +59,18 @@ internal sealed class WritePlanTests(bool isCold)
         ApplyOnce("id", Put("other", "x"), Add("n", 1)).ShouldBe(outcome);
     }
 
+    [TestCase("1", -1, 0L, null, "0", null)]
+    [TestCase("0", -1, 0L, null, "0", OperationFailure.BelowMin)]
+    [TestCase("9", 1, null, 10L, "10", null)]
+    [TestCase("10", 1, 0L, 10L, "10", OperationFailure.AboveMax)]
+    [TestCase("9223372036854775807", 1, null, 10L, "9223372036854775807", OperationFailure.AboveMax)]
+    public void An_add_stays_within_its_bounds(string before, long amount, long? min, long? max, string after, OperationFailure? failure)
+    {
+        Apply(Put("n", before));
+        var outcome = ApplyOnce("id", WriteOperation.AddWithin("n", amount, min, max));
+        (outcome.Applied ? default(OperationFailure?) : outcome.Failure, _store.Get("n")).ShouldBe((failure, after));
+    }
+
     [Test]
     public void Operations_see_those_before_them_but_conditions_do_not_and_a_retry_gets_the_same_values()
     {

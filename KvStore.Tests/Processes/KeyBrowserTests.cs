@@ -309,6 +309,29 @@ public sealed class KeyBrowserTests
         await tab.ShowsAsync("#value", "v");
     }
 
+    [Test]
+    public async Task Sizes_and_busy_keys_are_text_and_lead_to_their_keys()
+    {
+        await PutAsync("size/<b>big/k", new string('v', 3_000));
+        await PutAsync("size/small/k", "v");
+        await using var tab = await SignInAsync("#keys?prefix=size/");
+        await tab.ClickAsync("#count");
+        await tab.ShowsAsync("#sizes-total", "2 keys of 3 KiB under size/.");
+        await tab.ShowsAsync("#sizes-folders a", "size/<b>big/", "size/small/");
+        await tab.FitsPhonesAsync();
+        await tab.ClickAsync("#sizes-keys a", "size/small/k");
+        await tab.ShowsAsync("#value", "v");
+
+        await tab.ClickAsync("#status-tab");
+        await Eventually.HoldsAsync(async () =>
+        {
+            await _client.GetAsync("size/<b>big/k");
+            return (await tab.TextsAsync("#busy-keys a")).Contains("size/<b>big/k");
+        });
+        await tab.MentionsAsync("#busy-clients", "writer from 127.0.0.1");
+        await tab.FitsPhonesAsync();
+    }
+
     private string CreateToken(string name, params string[] options) =>
         KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, ["token", "create", name, .. options]).Out.Trim();
 

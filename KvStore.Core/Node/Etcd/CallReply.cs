@@ -7,10 +7,14 @@ using KvStore.Core.Node.Transport;
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>The body of the frames EtcdReadReply and EtcdWriteReply: u8 <see cref="GrpcCode"/>, then the response message, or the text of the error.</summary>
-/// <remarks>A part of a range that is not the last begins with u8 255, u32 length and a <see cref="RangeRest"/>.</remarks>
+/// <remarks>
+/// A part of a range that is not the last begins with u8 255, u32 length and a <see cref="RangeRest"/>. At feature level 3, the reply to a write begins with
+/// u8 254 and the u64 index of its log entry.
+/// </remarks>
 public static class CallReply
 {
     private const byte HasRest = byte.MaxValue;
+    private const byte HasIndex = 254;
     private const int RestAt = 1 + sizeof(uint);
 
     /// <summary>Returns the encoded response.</summary>
@@ -18,6 +22,7 @@ public static class CallReply
     public static ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> body) => body.Span switch
     {
         [(byte)GrpcCode.Ok, ..] => body[1..],
+        [HasIndex, _, _, _, _, _, _, _, _, (byte)GrpcCode.Ok, ..] => body[(2 + sizeof(ulong))..],
         [var code, .. var text] => throw EtcdException.Decoded((GrpcCode)code, Encoding.UTF8.GetString(text)),
         [] => throw new EtcdException(GrpcCode.Internal, "kvd: the primary's reply is empty"),
     };
@@ -39,8 +44,18 @@ public static class CallReply
         }
     }
 
-    internal static void Encode(ByteBuffer output, IMessage response, RangeRest? rest = null)
+    /// <summary>Returns the log index of a write, or 0.</summary>
+    internal static ulong IndexOf(ReadOnlySpan<byte> body) =>
+        body is [HasIndex, ..] && BinaryPrimitives.TryReadUInt64LittleEndian(body[1..], out var index) ? index : 0;
+
+    internal static void Encode(ByteBuffer output, IMessage response, RangeRest? rest = null, ulong index = 0)
     {
+        if (index != 0)
+        {
+            output.Append([HasIndex]);
+            BinaryPrimitives.WriteUInt64LittleEndian(output.Take(sizeof(ulong)), index);
+        }
+
         if (rest is not null)
         {
             output.Append([HasRest]);

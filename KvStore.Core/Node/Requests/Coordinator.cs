@@ -50,7 +50,7 @@ public sealed class Coordinator
         Reads = new LocalReads(node, replicaMap, heartbeats);
         Explanation = new Explanation(node, Reads, heartbeats, health);
         Exports = new Exports(node, starts, replicaMap);
-        SlowRequests = new SlowRequests(this);
+        Tracer = new RequestTracer(this);
     }
 
     internal NodeContext ThisNode { get; }
@@ -80,7 +80,7 @@ public sealed class Coordinator
 
     internal Exports Exports { get; }
 
-    internal SlowRequests SlowRequests { get; }
+    internal RequestTracer Tracer { get; }
 
     /// <summary>
     /// The cluster's time for idempotency ids, in milliseconds since the Unix epoch: that of the log here which is furthest ahead, or of the clock. If clocks
@@ -139,6 +139,16 @@ public sealed class Coordinator
     /// <summary>Counts and logs that a listener has refused a client as overloaded.</summary>
     /// <param name="reason">Always the same text for the same reason: the log counts by it.</param>
     public void NoteOverload(string reason) => ThisNode.NoteRefusal(KvError.Overloaded, reason);
+
+    /// <summary>Counts and traces an answered read that was no <see cref="RoutedRequest"/>.</summary>
+    internal void ObserveRead(in RequestContext context, RequestKind kind, long startedNs, bool isQuorum = false, KvError error = KvError.None)
+    {
+        var nowNs = ThisNode.NowNs;
+        ThisNode.Observer.OnRequest(kind, isQuorum, error, Outcome.None, nowNs - startedNs);
+        if (!Tracer.Wants(nowNs - startedNs, context.Trace) || context.By == Identity.Node) return;
+        var times = new RequestTimes(default, default, startedNs, RoutedNs: 0, BegunNs: startedNs, ConfirmedNs: 0, nowNs);
+        Tracer.Report(new TracedRequest(kind, isQuorum, null, error, context.Author, context.Client, context.Trace, times));
+    }
 
     /// <summary>Answers a request that is refused as a whole: it has no effect.</summary>
     internal void Refuse<TRequest>(in RequestContext context, in RequestFault fault)
@@ -308,7 +318,7 @@ public sealed class Coordinator
         where TRequest : IRequest<TRequest>, allows ref struct
     {
         context.Reply(error);
-        if (TRequest.Kind is { } kind) ThisNode.Observe(kind, false, error.Code, error.Outcome, ThisNode.NowNs);
+        if (TRequest.Kind is { } kind) ThisNode.Observer.OnRequest(kind, false, error.Code, error.Outcome, durationNs: 0);
     }
 
     private void RefuseForLackOfPrimary(RoutedRequest request, KvError code)

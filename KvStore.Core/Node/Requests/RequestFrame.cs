@@ -33,6 +33,8 @@ public readonly ref struct RequestFrame
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
             case FrameType.Leases: Submit<ListLeases>(coordinator); break;
             case FrameType.KeyHistory: Submit<ReadKeyHistory>(coordinator); break;
+            case FrameType.Sizes: Submit<CountSizes>(coordinator); break;
+            case FrameType.Activity: SubmitOnWorker<ReportActivity>(coordinator); break;
             case FrameType.PurgeHistory: Submit<PurgeHistory>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;
             case FrameType.Topology: SubmitOnWorker<DescribeTopology>(coordinator); break;

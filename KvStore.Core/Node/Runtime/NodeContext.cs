@@ -82,10 +82,6 @@ internal sealed class NodeContext
     /// <summary>The cluster's time, in milliseconds since the Unix epoch: what this node would give an entry now.</summary>
     public ulong TimeMs => Math.Max(Hlc.Latest >> 16, (ulong)Math.Max(Clock.WallMs, 0));
 
-    /// <summary>Records a finished request in the metrics.</summary>
-    public void Observe(RequestKind kind, bool majority, KvError error, Outcome outcome, long startedNs) =>
-        Observer.OnRequest(kind, majority, error, outcome, NowNs - startedNs);
-
     /// <summary>Counts and logs a refusal if its cause is overload, because the operator must know about it too.</summary>
     public void NoteRefusal(KvError error, string reason)
     {
@@ -175,4 +171,15 @@ public interface INodeObserver
 
     /// <summary>Adds what only the observer knows, such as latencies, to the node's report.</summary>
     StatusReply Complete(StatusReply report) => report;
+
+    /// <summary>Whether the observer exports traces. If not, it gets no call of <see cref="OnTraced"/>.</summary>
+    internal bool ExportsTraces => false;
+
+    /// <summary>A slow or sampled request has ended, and the nodes have reported its steps. This must not block.</summary>
+    internal void OnTraced(TracedRequest request)
+    {
+    }
+
+    /// <summary>Returns the busiest clients and keys among the requests that have entered the cluster at this node.</summary>
+    internal ActivityReply ReadActivity(ActivityFilter filter) => new([], [], []);
 }

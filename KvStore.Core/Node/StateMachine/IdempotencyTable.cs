@@ -27,7 +27,10 @@ public enum IdRefusal : byte
 
 /// <summary>The outcome of the first request with an idempotency id.</summary>
 /// <param name="RequestHash">See <see cref="EntryId"/>.</param>
-internal readonly record struct FirstVerdict(ulong RequestHash, PartitionStateMachine.Outcome Outcome);
+internal readonly record struct FirstVerdict(ulong RequestHash, PartitionStateMachine.Outcome Outcome)
+{
+    public long ExpiresAtMs { get; init; }
+}
 
 /// <summary>
 /// Stores the outcome of each write with an idempotency id, as a system record of its partition, until the id expires. It is as deterministic as the rest of
@@ -41,17 +44,20 @@ internal static class IdempotencyTable
     private const long ShortLivedMs = 120_000;
 
     private const byte Prefix = (byte)'i';
+    private const byte UuidPrefix = (byte)'u';
     private const byte AppliedFlag = 1;
     private const byte ExistedFlag = 2;
     private const byte CancelledFlag = 4;
     private const int HeadBytes = 1 + sizeof(ulong);
     private const int FailureBytes = sizeof(ushort) + WireRevision.Size;
 
-    /// <summary>The key is 'i', the id's expiry (big-endian), and its name. So ids that expire together are adjacent in tables.</summary>
+    /// <summary>
+    /// The key is 'i', the id's expiry (big-endian), and its name. So ids that expire together are adjacent in tables. An id without an expiry has 'u'.
+    /// </summary>
     /// <param name="id">The encoded id.</param>
     public static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> id, Span<byte> buffer)
     {
-        buffer[0] = Prefix;
+        buffer[0] = HasNoExpiry(id) ? UuidPrefix : Prefix;
         BinaryPrimitives.WriteUInt64BigEndian(buffer[1..], IdempotencyId.EndOf(id));
         id[sizeof(ulong)..].CopyTo(buffer[(1 + sizeof(ulong))..]);
         return buffer[..(1 + id.Length)];
@@ -74,6 +80,7 @@ internal static class IdempotencyTable
 
         var first = records?.First;
         if (records is null && !TryFind(store, KeyOf(request.Id, stackalloc byte[MaxKeyBytes]), mayWait: false, out first)) return false;
+        if (first?.ExpiresAtMs <= nowMs) first = null;
         isDecided = first is not null;
         if (first is { } known)
         {
@@ -89,7 +96,7 @@ internal static class IdempotencyTable
     public static bool NeedsDisk(PartitionStore store, ReadOnlySpan<byte> payload)
     {
         var id = EntryId.Read(payload).Id;
-        return store.IdBound.Covers(IdempotencyId.EndOf(id))
+        return (HasNoExpiry(id) || store.IdBound.Covers(IdempotencyId.EndOf(id)))
             && !(store.IdBound.IsKnown && TryFind(store, KeyOf(id, stackalloc byte[MaxKeyBytes]), mayWait: false, out _));
     }
 
@@ -123,17 +130,18 @@ internal static class IdempotencyTable
     {
         first = null;
         using var view = store.PinSystem();
-        if (!mayWait && !store.IdBound.Covers(ExpiryOf(key)) && !view.IsInActiveMemTable(key)) return true;
+        if (!mayWait && key[0] == Prefix && !store.IdBound.Covers(ExpiryOf(key)) && !view.IsInActiveMemTable(key)) return true;
         var lookup = mayWait
             ? view.Find(key, includeOverlay: false, int.MaxValue, out var info, out var value)
             : view.FindInMemory(key, includeOverlay: false, out info, out value);
-        if (lookup == Lookup.Found) first = Decode(info.Revision, value);
+        if (lookup == Lookup.Found && !value.IsEmpty) first = Decode(info.Revision, value) with { ExpiresAtMs = info.ExpiresAtMs };
         return lookup != Lookup.NeedsDisk;
     }
 
     /// <summary>Stores the outcome of a write. The caller publishes it.</summary>
     /// <param name="entry">The revision of the write.</param>
-    public static void Add(PartitionStore store, Revision entry, ReadOnlySpan<byte> payload, in PartitionStateMachine.Outcome outcome)
+    /// <param name="nowMs">Log time.</param>
+    public static void Add(PartitionStore store, Revision entry, long nowMs, ReadOnlySpan<byte> payload, in PartitionStateMachine.Outcome outcome)
     {
         var request = EntryId.Read(payload);
         var key = KeyOf(request.Id, stackalloc byte[MaxKeyBytes]);
@@ -144,8 +152,9 @@ internal static class IdempotencyTable
         BinaryPrimitives.WriteUInt64LittleEndian(value[1..], request.RequestHash);
         if (outcome.Results is { } results) value = ReturnedValues.Encode(value[..HeadBytes], results);
         else value = value[..(HeadBytes + (isApplied != 0 || isCancelled != 0 ? 0 : WriteFailure(value[HeadBytes..], outcome)))];
-        store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)IdempotencyId.EndOf(request.Id), false));
-        store.IdBound.OnAdded(IdempotencyId.EndOf(request.Id));
+        var expiryMs = HasNoExpiry(request.Id) ? (ulong)nowMs + IdempotencyId.LongestMs : IdempotencyId.EndOf(request.Id);
+        store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)expiryMs, false));
+        if (!HasNoExpiry(request.Id)) store.IdBound.OnAdded(expiryMs);
         if (IsLongLived(payload, (long)(entry.Timestamp.Ticks >> 16))) store.RetainedBytes += key.Length + value.Length;
     }
 
@@ -158,8 +167,12 @@ internal static class IdempotencyTable
     {
         var bytes = 0L;
         for (var ids = ScanFrom(system, (ulong)(nowMs + ShortLivedMs)); ids.MoveNext();) bytes += ids.Key.Length + ids.ValueBytes;
+        for (var ids = system.Scan([UuidPrefix], [UuidPrefix + 1], includeOverlay: false); ids.MoveNext();)
+            if (!ids.Info.IsDead(nowMs + ShortLivedMs)) bytes += ids.Key.Length + ids.ValueBytes;
         return bytes;
     }
+
+    private static bool HasNoExpiry(ReadOnlySpan<byte> id) => IdempotencyId.EndOf(id) == IdempotencyId.NoExpiry;
 
     private static RecordIterator ScanFrom(in ReadView system, ulong expiryMs)
     {

@@ -14,6 +14,8 @@ public enum OperationFailure : byte
     Overflow = 5,
     PreviousTooLarge = 6,
     ExpiryInHistory = 7,
+    BelowMin = 8,
+    AboveMax = 9,
 }
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>

@@ -59,7 +59,7 @@ internal sealed class WriteEntry : EntryHandler
         else if ((read?.Plan ?? WritePlan.Make(store, policies, payload, mayWait: false)) is { } plan) outcome = plan.Apply(store, entry, outcome.Existed);
         else return false;
 
-        if (header.HasId && !isDecided) IdempotencyTable.Add(store, entry.Revision, payload, outcome);
+        if (header.HasId && !isDecided) IdempotencyTable.Add(store, entry.Revision, nowMs, payload, outcome);
         return true;
     }
 

@@ -156,6 +156,8 @@ internal sealed class WritePlan
         var before = _records.Find(key, MaxNumberBytes);
         if ((before is null ? 0 : NumberIn(before.Value)) is not { } number) return OperationFailure.NotANumber;
         var exact = (Int128)number + operation.Number;
+        if (operation.HasBounds && exact < operation.Bounds.Min) return OperationFailure.BelowMin;
+        if (operation.HasBounds && exact > operation.Bounds.Max) return OperationFailure.AboveMax;
         if (exact != (long)exact) return OperationFailure.Overflow;
         sum = (long)exact;
         var value = Encoding.ASCII.GetBytes(sum.Value.ToString(CultureInfo.InvariantCulture));

@@ -15,6 +15,8 @@ internal sealed class OpenApiSchemas
           "key": {"type": "string"},
           "value": {"type": "string", "description": "the text of a put, or the amount of an add"},
           "ttl": {"type": "string"},
+          "min": {"type": "integer", "description": "an add fails if its sum would be below it"},
+          "max": {"type": "integer", "description": "an add fails if its sum would be above it"},
           "if_absent": {"type": "boolean"},
           "if_present": {"type": "boolean"},
           "if_version": {"type": "string"},
@@ -23,6 +25,7 @@ internal sealed class OpenApiSchemas
 
     private static readonly Dictionary<string, Func<string>> s_documents = new()
     {
+        [ActivityDocument.Schema] = ActivityDocument.JsonSchema,
         [CallerDocument.Schema] = CallerDocument.JsonSchema,
         [ErrorDocument.Schema] = ErrorDocument.JsonSchema,
         [KeyChangeDocument.Schema] = KeyChangeDocument.JsonSchema,
@@ -30,6 +33,7 @@ internal sealed class OpenApiSchemas
         [PrefixDocument.Schema] = PrefixDocument.JsonSchema,
         [ReadDocument.Schema] = ReadDocument.JsonSchema,
         [ScanDocument.Schema] = ScanDocument.JsonSchema,
+        [SizesDocument.Schema] = SizesDocument.JsonSchema,
         [WriteDocument.Schema] = WriteDocument.JsonSchema,
     };
 

@@ -39,7 +39,7 @@ internal static class Parameters
 
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
-        "TIME:NAME, with a unique NAME of up to 56 bytes. Until TIME (Unix time in ms; choose at most 1h ahead), a repeat returns the first outcome",
+        "a UUID: for one hour, a repeat returns the first outcome. With TIME:NAME it does so until TIME (Unix time in ms), and is refused afterwards",
         RequestIds.Expected, text => RequestIds.TryParse(Encoding.UTF8.GetBytes(text.Trim('"')), out var id) ? id : default(IdempotencyId?))
     {
         IsHeader = true,

@@ -15,8 +15,9 @@ internal static class WriteRoutes
         "expires_at", "when the record expires, instead of ttl", "a time such as 2031-12-24T18:00:00Z",
         text => MomentText.TryParse(text, out var unixMs) && unixMs > 0 ? (ulong)unixMs : null);
 
-    private static readonly Parameter<long> s_by =
-        new("by", "the amount; default 1", Amounts.Expected, text => Amounts.TryParse(text, out var amount) ? amount : null) { Type = "integer" };
+    private static readonly Parameter<long> s_by = new("by", "the amount; default 1", Amounts.Expected, Amounts.Parse) { Type = "integer" };
+    private static readonly Parameter<long> s_min = s_by with { Name = "min", Meaning = "412 if the sum would be below it" };
+    private static readonly Parameter<long> s_max = s_by with { Name = "max", Meaning = "412 if the sum would be above it" };
 
     private static readonly Parameter[] s_common =
     [
@@ -51,9 +52,9 @@ internal static class WriteRoutes
     public static Route Add { get; } = new(
         "POST", "/v1/add/{key}", "add", "Adds to a counter, and returns the sum. An absent key counts as 0.",
         request => ConditionalWrite.ApplyAsync(
-            request, WriteOperation.Add(request.Key, request.Get(s_by) ?? 1) with { TtlMs = TtlMsOf(request) }))
+            request, WriteOperation.AddWithin(request.Key, request.Get(s_by) ?? 1, request.Get(s_min), request.Get(s_max)) with { TtlMs = TtlMsOf(request) }))
     {
-        Parameters = [s_by, Parameters.Ttl with { Meaning = "the time until the counter expires, if this request creates it" }, .. s_common],
+        Parameters = [s_by, s_min, s_max, Parameters.Ttl with { Meaning = "the time until the counter expires, if this request creates it" }, .. s_common],
         Successes = Stored,
     };
 

@@ -10,6 +10,7 @@ internal static class Schemas
     private static readonly (string Name, Func<string> Text)[] s_all =
     [
         (AcceptDocument.Schema, AcceptDocument.JsonSchema),
+        (ActivityDocument.Schema, ActivityDocument.JsonSchema),
         (BenchDocument.Schema, BenchDocument.JsonSchema),
         (AuthorityDocument.Schema, AuthorityDocument.JsonSchema),
         (CallerDocument.Schema, CallerDocument.JsonSchema),
@@ -43,6 +44,7 @@ internal static class Schemas
         (RingDocument.Schema, RingDocument.JsonSchema),
         (ScanDocument.Schema, ScanDocument.JsonSchema),
         (SecretDocument.Schema, SecretDocument.JsonSchema),
+        (SizesDocument.Schema, SizesDocument.JsonSchema),
         (SnapshotDocument.Schema, SnapshotDocument.JsonSchema),
         (ChainDocument.Schema, ChainDocument.JsonSchema),
         (PlanDocument.Schema, PlanDocument.JsonSchema),

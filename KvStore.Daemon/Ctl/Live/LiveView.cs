@@ -1,6 +1,5 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Live;
@@ -8,11 +7,11 @@ namespace KvStore.Daemon.Ctl.Live;
 /// <summary>Shows the cluster every second: on a terminal in place, until the user types q; elsewhere one text or document after the other.</summary>
 /// <param name="json">The document of a moment.</param>
 /// <param name="text">Formats a sample as text, with colours if the second argument is true.</param>
-internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentWriter> json, Func<ClusterHealth, bool, string> text)
+internal sealed class LiveView<T>(CtlContext context, Func<T, DocumentWriter> json, Func<T, bool, string> text)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
-    public async Task<int> RunAsync(LiveSurvey survey)
+    public async Task<int> RunAsync(Func<CancellationToken, Task<T>> ask)
     {
         using var screen = context.Streams.OutIsTerminal && !context.Settings.Json ? new LiveScreen(context) : null;
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted, screen?.Quit ?? default);
@@ -21,7 +20,7 @@ internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentW
             while (true)
             {
                 var next = Task.Delay(s_interval, end.Token);
-                await ShowAsync(survey, screen, end.Token);
+                await ShowAsync(ask, screen, end.Token);
                 await next;
             }
         }
@@ -31,11 +30,11 @@ internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentW
         }
     }
 
-    private async Task ShowAsync(LiveSurvey survey, LiveScreen? screen, CancellationToken end)
+    private async Task ShowAsync(Func<CancellationToken, Task<T>> ask, LiveScreen? screen, CancellationToken end)
     {
         try
         {
-            var cluster = await survey.AskAsync(end);
+            var cluster = await ask(end);
             if (screen is not null) screen.Show(text(cluster, !context.Settings.NoColor));
             else if (context.Settings.Json) context.Print(json(cluster));
             else context.Print(text(cluster, false) + "\n");

@@ -123,6 +123,11 @@ export const history = async (key, signal) => {
   return answer.status === 404 ? null : documentsOf(answer).map(line => ({ ...line, value: line.value && fromField(line.value) }));
 };
 
+export const activity = async signal => documentsOf(await request('v1/activity', {}, { signal, limitMs: 5000 }))[0];
+
+/** The count of many millions of keys may take minutes. */
+export const sizes = async (prefix, signal) => documentsOf(await request('v1/sizes', { prefix }, { signal, limitMs: 10 * timeoutMs }))[0];
+
 export const leases = async (prefix, signal) => documentsOf(await request('v1/leases', { prefix }, { signal }));
 
 /** Applies only if the record is still `base`. That also makes it safe to repeat. */

@@ -6,6 +6,7 @@ import { focusEntry, showListing } from './listing.js';
 import { showRecord } from './record.js';
 import { folderOf, linkTo } from './route.js';
 import { allows, mayWrite, session } from './session.js';
+import { showSizes } from './usage.js';
 import { visible } from './viewer.js';
 
 let prefix = '';
@@ -37,8 +38,10 @@ export const showKeys = (route, isLive) => {
     if (prefix !== before && fromEscaped($('prefix').value) !== prefix && typing === null) $('prefix').value = toEscaped(prefix);
     drawCrumbs();
     $('create').hidden = !mayWrite();
+    $('count').hidden = !allows(prefix);
     $('panes').classList.toggle('selected', route.key !== null);
   }
+  if (!route) $('sizes').close();
   showListing(route && prefix, route?.key, isLive);
   showRecord(route?.key ?? null, isLive);
 };
@@ -61,6 +64,7 @@ $('prefix').addEventListener('keydown', event => {
   focusEntry(0);
 });
 
+$('count').addEventListener('click', () => showSizes(prefix));
 $('create').addEventListener('click', () => createKey(prefix, key => { location.hash = linkTo(startOf({ key }), key); }));
 
 addEventListener('keydown', event => {

@@ -4,6 +4,7 @@ import { $, make, prose, show } from './dom.js';
 import { pause } from './follow.js';
 import { clock, count, duration, moment, shortMoment, size } from './format.js';
 import { drawGraphs } from './graphs.js';
+import { drawActivity } from './usage.js';
 
 const levels = ['healthy', 'degraded', 'critical'];
 
@@ -108,7 +109,7 @@ const poll = async signal => {
     }
     $('lost').hidden = Boolean(answer);
     $('all').classList.toggle('stale', !answer);
-    await pause(2000);
+    await Promise.all([answer && drawActivity(signal), pause(2000)]);
   }
 };
 
@@ -116,5 +117,8 @@ let polling = null;
 
 export const showStatus = isActive => {
   polling?.abort();
+
+  // The next session may have a token that must not see these keys.
+  if (!isActive) $('activity').hidden = true;
   if (isActive) poll((polling = new AbortController()).signal);
 };

@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -52,6 +53,9 @@ internal sealed class HttpExchange(IFeatureCollection features)
 
     /// <summary>Returns null if the field is absent. Repeated fields are joined with commas.</summary>
     public string? Header(string name) => _request.Headers[name];
+
+    /// <summary>The caller's W3C trace context, if it has sent one.</summary>
+    public TraceContext Trace => TraceContext.Parse(_request.Headers.TraceParent);
 
     /// <summary>Returns the first value of a field that a client may repeat, or null.</summary>
     public string? FirstOf(string name) => Header(name)?.Split(',', 2)[0];

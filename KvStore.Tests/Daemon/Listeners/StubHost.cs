@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
+using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
@@ -14,6 +16,8 @@ namespace KvStore.Tests.Daemon.Listeners;
 /// <summary>A node behind the listeners that only collects what it is given. The test replies.</summary>
 internal sealed class StubHost : IListenerHost
 {
+    public ClientActivity Activity { get; } = new(new SystemClock());
+
     private readonly byte[] _clusterSecret;
 
     public StubHost()

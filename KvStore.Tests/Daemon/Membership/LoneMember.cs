@@ -26,7 +26,8 @@ internal static class LoneMember
         var topology = Topology.Form(1, 16, [self, SimCluster.Member(2) with { Address = other }, SimCluster.Member(3)]);
         new ClusterFile(topology, new byte[ClusterFile.SecretBytes]).Write(files, directory);
         var platform = new OsPlatform(config, files, new SystemClock(), fatal);
-        var runner = new NodeRunner(directory, SimCluster.SmallOptions, platform, new EventLoops(1, fatal), new MetricsObserver(metrics), NullLogger.Instance);
+        var observer = new MetricsObserver(metrics, new RequestSampler(new SystemClock()), traces: null);
+        var runner = new NodeRunner(directory, SimCluster.SmallOptions, platform, new EventLoops(1, fatal), observer, NullLogger.Instance);
         created?.Invoke(runner);
         var lifecycle = new NodeLifecycle(config, SimCluster.SmallOptions, platform, runner, NullLogger.Instance);
         if (!lifecycle.TryFindSelf()) throw new InvalidOperationException("it is no member");

@@ -25,6 +25,10 @@ internal static class MessageTargets
         ["KeyHistory"] = ["KeyHistoryRequest.Decode"],
         ["KeyHistoryReply"] =
             ["KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "Author.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode"],
+        ["Sizes"] = ["SizesRequest.Decode"],
+        ["SizesReply"] = ["SizesReply.Decode", "SizeRow.Decode"],
+        ["Activity"] = ["ActivityFilter.Decode"],
+        ["ActivityReply"] = ["ActivityReply.Decode", "ActivityRow.Decode"],
         ["Export"] = [$"{nameof(ExportRequest)}.{nameof(ExportRequest.Decode)}"],
         ["ExportReply"] = [$"{nameof(ExportReply)}.{nameof(ExportReply.Decode)}"],
         ["Conflicts"] = [$"{nameof(ConflictId)}.{nameof(ConflictId.Decode)}", "ConflictId.TryParse", "ConflictId.Read"],

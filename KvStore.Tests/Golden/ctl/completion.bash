@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -39,6 +39,8 @@ _kvctl() {
         --at) return ;;
         --default) return ;;
         --prefix) _kvctl_offer keys; return ;;
+        --min) return ;;
+        --max) return ;;
         --start) _kvctl_offer keys; return ;;
         --end) _kvctl_offer keys; return ;;
         --limit) return ;;
@@ -69,6 +71,7 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --by) COMPREPLY=($(compgen -W 'key node token' -- "$cur")); return ;;
         --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -83,11 +86,11 @@ _kvctl() {
         --zipf) return ;;
     esac
     case "$path" in
-        '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
+        '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top du leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'add') asks=keys words='--ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'add') asks=keys words='--min --max --ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -160,14 +163,15 @@ _kvctl() {
         'token rotate') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token revoke') words='--if-present --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'top') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'top') words='--by --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'du') asks=keys words='--limit --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'leases') asks=keys words='--owner --revoke --force --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'help') words='add batch bench check cluster completion conflicts delete doctor edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'help') words='add batch bench check cluster completion conflicts delete doctor du edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot-chain/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.activity/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.sizes/1 kvd.snapshot-chain/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

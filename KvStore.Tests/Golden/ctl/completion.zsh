@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -31,6 +31,8 @@ _kvctl() {
         --at) return ;;
         --default) return ;;
         --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
+        --min) return ;;
+        --max) return ;;
         --start) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --end) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --limit) return ;;
@@ -61,6 +63,7 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --by) compadd -- key node token; return ;;
         --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -103,7 +106,8 @@ _kvctl() {
             'snapshot:back up and restore the cluster'\''s data'
             'token:manage client access tokens'
             'explain:show a key'\''s partition and its replicas'\'' state'
-            'top:show live request rates and latencies per node'
+            'top:show live request rates per node, token or key'
+            'du:show keys and bytes per folder, and the largest keys'
             'leases:list leases, and who holds each lock'
             'doctor:check this host and the cluster for risks'
             'check:run a health check for Nagios or Icinga'
@@ -131,7 +135,7 @@ _kvctl() {
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
-            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--quiet:print only errors'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
@@ -170,7 +174,7 @@ _kvctl() {
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
-            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--quiet:print only errors'
             '--key-base64:KEY and PREFIX are base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -183,11 +187,13 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'add') asks=keys offers=(
+            '--min:change nothing if the sum would be below N'
+            '--max:change nothing if the sum would be above N'
             '--ttl:time to live, if the key does not exist yet'
             '--if-present:write only if the key exists; implies --strong'
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
-            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--quiet:print only errors'
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -225,7 +231,7 @@ _kvctl() {
             '--if-present:set "if_present" in each operation that has no condition; implies --strong'
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--print-old:set "print_old" in each operation; implies --strong'
-            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--quiet:print only errors'
             '--help:show help'
@@ -1042,6 +1048,18 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'top') offers=(
+            '--by:node (default), token for the busiest clients, or key for the busiest keys'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'du') asks=keys offers=(
+            '--limit:list the N largest folders (default\: 20)'
+            '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1117,6 +1135,7 @@ _kvctl() {
             'conflicts'
             'delete'
             'doctor'
+            'du'
             'edit'
             'exec'
             'explain'
@@ -1164,6 +1183,7 @@ _kvctl() {
             ) ;;
         'schema') offers=(
             'kvd.accept/1'
+            'kvd.activity/1'
             'kvd.bench/1'
             'kvd.ca/1'
             'kvd.change/1'
@@ -1198,6 +1218,7 @@ _kvctl() {
             'kvd.ring/1'
             'kvd.scan/1'
             'kvd.secret/1'
+            'kvd.sizes/1'
             'kvd.snapshot-chain/1'
             'kvd.snapshot/1'
             'kvd.status/1'

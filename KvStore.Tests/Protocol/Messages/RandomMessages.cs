@@ -32,6 +32,10 @@ internal static class RandomMessages
         new("Cut", r => Bytes(new CutRequest(CutAction.Release, U16(r), 1, U64(r), U16(r), U64(r)).Encode), b => Bytes(CutRequest.Decode(b.Span).Encode)),
         new("KeyHistory", r => Bytes(RandomHistories.Request(r).Encode), b => Bytes(KeyHistoryRequest.Decode(b.Span).Encode)),
         new("KeyHistoryReply", r => Bytes(RandomHistories.Reply(r).Encode), b => Bytes(KeyHistoryReply.Decode(b.Span).Encode)),
+        new("Sizes", r => Bytes(new SizesRequest(U16(r), Blob(r, 9), Blob(r, 9)).Encode), b => Bytes(SizesRequest.Decode(b.Span).Encode)),
+        new("SizesReply", r => Bytes(RandomUsage.Sizes(r).Encode), b => Bytes(SizesReply.Decode(b.Span).Encode)),
+        new("Activity", r => Bytes(new ActivityFilter(true, "shop", [Blob(r, 9)]).Encode), b => Bytes(ActivityFilter.Decode(b.Span).Encode)),
+        new("ActivityReply", r => Bytes(RandomUsage.Activity(r).Encode), b => Bytes(ActivityReply.Decode(b.Span).Encode)),
         new("CutReply", r => Bytes(new CutReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U16(r)).Encode), b => Bytes(CutReply.Decode(b.Span).Encode)),
         new("Export", r => Bytes(new ExportRequest(U16(r), U16(r), U64(r), (uint)r.Next()).Encode), b => Bytes(ExportRequest.Decode(b.Span).Encode)),
         new("ExportReply", r => Bytes(new ExportReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U64(r), Blob(r, 300)).Encode),
@@ -78,7 +82,7 @@ internal static class RandomMessages
     public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
         "Write" or "Get" or "Scan" or "Changes" or "Export" or "Cut" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
         or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times"
-        or "Leases" or "KeyHistory");
+        or "Leases" or "KeyHistory" or "Sizes" or "Activity");
 
     /// <summary>The replies and the handshake, which may be shorter or longer than expected.</summary>
     public static IEnumerable<MessageCase> Replies => All.Except(Requests);

@@ -77,7 +77,7 @@ internal sealed class GatheredGet : ScatterGather
         GetReply.Encode(buffer, _results);
         Context.Reply(FrameType.GetReply, buffer.Written);
         SpareBuffers.Return(buffer);
-        ThisNode.Observe(RequestKind.MultiGet, false, KvError.None, Outcome.None, _startedNs);
+        Coordinator.ObserveRead(Context, RequestKind.MultiGet, _startedNs);
     }
 
     private void Ask(in GetRequestView view)

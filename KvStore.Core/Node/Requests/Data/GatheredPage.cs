@@ -154,7 +154,7 @@ internal sealed class GatheredPage : ScatterGather
         }
         else Context.Reply(error);
 
-        ThisNode.Observe(RequestKind.Scan, _scan.Consistency == ReadConsistency.Quorum, error?.Code ?? KvError.None, Outcome.None, _startedNs);
+        Coordinator.ObserveRead(Context, RequestKind.Scan, _startedNs, _scan.Consistency == ReadConsistency.Quorum, error?.Code ?? KvError.None);
     }
 
     /// <summary>Whether an error is transient.</summary>

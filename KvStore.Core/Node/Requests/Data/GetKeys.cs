@@ -55,7 +55,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
             if (coordinator.Reads.TryGetFromMemory(buffer, partition, key.Key, _view.Consistency, key.AtLeast, _view.SizesOnly, out var largeBytes))
             {
                 context.Reply(FrameType.GetReply, buffer.Written);
-                coordinator.ThisNode.Observe(RequestKind.Get, false, KvError.None, Outcome.None, started);
+                coordinator.ObserveRead(context, RequestKind.Get, started);
                 return;
             }
 

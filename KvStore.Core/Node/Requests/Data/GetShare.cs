@@ -94,7 +94,7 @@ internal sealed class GetShare
             }
 
             _context.Reply(FrameType.GetReply, buffer.Written);
-            if (_context.By != Identity.Node) ThisNode.Observe(RequestKind.MultiGet, false, KvError.None, Outcome.None, startedNs);
+            if (_context.By != Identity.Node) _coordinator.ObserveRead(_context, RequestKind.MultiGet, startedNs);
         }
         catch (ReplicaGoneException) when (_context.By != Identity.Node)
         {

@@ -82,13 +82,16 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.NotANumber => (KvError.NotANumber, "the value is not a decimal 64-bit integer"),
             OperationFailure.ExpiryInHistory => (KvError.InvalidRequest, Failure.ExpiryInHistory),
             OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
+            OperationFailure.BelowMin => (KvError.ConditionFailed, "the sum would be below the min"),
+            OperationFailure.AboveMax => (KvError.ConditionFailed, "the sum would be above the max"),
             OperationFailure.PreviousTooLarge => (KvError.TooLarge,
                 $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),
             _ => (KvError.ConditionFailed,
                 ConditionAt(end.FailedAt) + (end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}")),
         };
         var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
-        End(Failure.Refusal(code, message, hasEffect: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
+        var refusal = Failure.Refusal(code, message, hasEffect: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt };
+        End(end.Failure is OperationFailure.BelowMin or OperationFailure.AboveMax ? refusal with { Advice = "the counter is unchanged" } : refusal);
     }
 
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>

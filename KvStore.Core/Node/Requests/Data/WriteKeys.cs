@@ -54,8 +54,7 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
         return null;
     }
 
-    /// <summary>A replica of an older release would halt at such an entry. The primary checks this too, because a forwarded write comes through here.</summary>
     /// <summary>This node's own time nearly always answers that, so the logs are rarely asked.</summary>
-    private static bool EndsTooLate(ulong endMs, Coordinator coordinator) =>
-        endMs > coordinator.ThisNode.TimeMs + IdempotencyId.LongestTakenMs && endMs > coordinator.TimeMs + IdempotencyId.LongestTakenMs;
+    private static bool EndsTooLate(ulong endMs, Coordinator coordinator) => endMs != IdempotencyId.NoExpiry
+        && endMs > coordinator.ThisNode.TimeMs + IdempotencyId.LongestTakenMs && endMs > coordinator.TimeMs + IdempotencyId.LongestTakenMs;
 }

@@ -98,7 +98,8 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         ? TryLog(result, null)
         : shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
 
-    protected override void OnApplied(in WriteEnd end) => Respond(_result!, end.EtcdRevision > 0 ? end.EtcdRevision : _revision);
+    protected override void OnApplied(in WriteEnd end) =>
+        Respond(_result!, end.EtcdRevision > 0 ? end.EtcdRevision : _revision, end.Revision.Version.Index.Value);
 
     protected override void OnConditionFailed(in WriteEnd end)
     {
@@ -159,6 +160,11 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         RaftTerm = replica.Raft.Term.Value,
         RaftAppliedIndex = replica.Raft.Applied.Value,
     };
+
+    protected override TimesRequest IdOf(in Answer answer) =>
+        CallReply.IndexOf(answer.Body) is not 0 and var index ? TimesRequest.OfWrite(Partition.Value, index)
+        : !check.MayWrite && check.Accesses is [var first, ..] ? TimesRequest.OfGet(Partition.Value, first.Keys.Start.Span)
+        : default;
 
     private void ComputeOnWorker(Latch? latch)
     {
@@ -238,7 +244,8 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         if (latch is { IsReleased: false }) Shard.Post(ShardEvent.ForReplica(Partition, _ => latch.IsReleased = true));
     }
 
-    private void Respond(CallResult result, long revision)
+    /// <param name="index">That of the call's log entry, by which a trace finds its times.</param>
+    private void Respond(CallResult result, long revision, ulong index = 0)
     {
         var term = Coordinator.Reads.Status(Partition)?.Read().Term.Value ?? 0;
         var reply = SpareBuffers.Rent();
@@ -248,7 +255,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
             MemberId = call.MemberId,
             Revision = Math.Max(revision, HistoryRow.FirstRevision),
             RaftTerm = term,
-        }), result.Rest);
+        }), result.Rest, Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? index : 0);
         Send(reply, KvError.None, result.Writes.Length > 0 ? Outcome.Applied : Outcome.None);
     }
 

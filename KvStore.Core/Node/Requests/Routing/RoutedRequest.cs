@@ -25,6 +25,7 @@ internal abstract class RoutedRequest
     private readonly IReplySink _sink;
     private readonly ulong _requestId;
     private readonly Author? _author;
+    private readonly TraceContext _trace;
     private readonly PooledBytes _body;
     private readonly Lock _gate = new();
     private bool _ended;
@@ -43,6 +44,7 @@ internal abstract class RoutedRequest
         _sink = context.Sink;
         _requestId = context.Id;
         _author = context.Author;
+        _trace = context.Trace;
         Type = type;
         _known = Outcomes.AtFirst(type.HasEffect());
         DeadlineNs = context.DeadlineNs;
@@ -247,7 +249,8 @@ internal abstract class RoutedRequest
         try
         {
             _sink.Reply(_requestId, answer);
-            if (IsObserved && !Forwarded) Coordinator.SlowRequests.LookAt(this, times, error);
+            if (IsObserved && !Forwarded && Coordinator.Tracer.Wants(times.AnsweredNs - StartedNs, _trace))
+                Coordinator.Tracer.Report(new TracedRequest(Kind, NeedsMajority, Partition, error, _author, Client, _trace, times));
         }
         catch (Exception cause)
         {

@@ -30,7 +30,7 @@ internal sealed class ClusterStatusCommand : CtlCommand
         if (parse.GetValue(_watch))
         {
             await using var survey = new LiveSurvey(context);
-            return await new LiveView(context, StatusDocument.Json, StatusDocument.Text).RunAsync(survey);
+            return await new LiveView<ClusterHealth>(context, StatusDocument.Json, StatusDocument.Text).RunAsync(survey.AskAsync);
         }
 
         var cluster = await AwaitHealthAsync(context, parse.GetValue(_wait) ?? TimeSpan.Zero);

@@ -22,8 +22,8 @@ internal sealed class WriteModeOptions
 
     private readonly Option<IdempotencyId> _requestId = Parameters.Word<IdempotencyId>(
         "--request-id", "ID",
-        "idempotency key TIME:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), "
-        + "a retry returns the first write's outcome instead of writing again; implies --strong",
+        "idempotency key: a retry returns the first write's outcome instead of writing again. A UUID does so for one hour; "
+        + "TIME:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong",
         RequestIds.Expected, TryParseId, otherwise: default);
 
     public Option<bool> Strong { get; } =

@@ -149,6 +149,11 @@ public sealed class DocumentTests
         ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Throughput()),
         ["snapshot"] = () => new SnapshotDocument("/b/all.snapshot", 12_345_678, Head, End) { IsVerified = true }.Json(),
         ["key-plan"] = () => new PlanDocument(true, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), "- 1\n+ 2\n")]).Json(),
+        ["activity"] = () => ActivityDocument.Json(
+            new([new(new(AuthorKind.Token, "shop", "10.0.0.7"), [], false, 940, 12, 3)], [new(Author.Unknown, "a/k"u8.ToArray(), false, 900, 0, 0)], [3]),
+            NodeNames.Numbers),
+        ["sizes"] = () => SizesDocument.Json(SizeSurvey.RunAsync(FeatureLevel.Newest, 2, "a/"u8.ToArray(), 1, _ => Task.FromResult(
+            new SizesReply(default, new([], 1, 3, 40), [new("a/b/"u8.ToArray(), 2, 10, 7)], [new("a/k"u8.ToArray(), 1, 3, 40)]))).Result),
         ["history-policies"] = () => PolicyDocument.Json(new([new("a/"u8.ToArray(), 20, 60_000) { CompleteMs = Samples.WallMs }], 900)),
         ["key-change"] = () => KeyChangeDocument.Json(new("a/k"u8.ToArray(), Samples.WallMs, []), new RecordedChange
         {

@@ -1,0 +1,97 @@
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Tracing;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests;
+
+/// <summary>
+/// Gathers the steps of a request that was slow, or that its client traces. It logs a slow one, and gives both kinds to an observer that exports traces.
+/// Any thread.
+/// </summary>
+internal sealed class RequestTracer(Coordinator coordinator)
+{
+    private const long SecondNs = 1_000_000_000;
+
+    /// <summary>How long a report waits for the times of the other nodes.</summary>
+    private const long TimeoutNs = SecondNs;
+
+    private readonly long _slowNs = coordinator.ThisNode.Options.SlowRequestMs is > 0 and var ms ? ms * 1_000_000L : long.MaxValue;
+    private readonly bool _exports = coordinator.ThisNode.Observer.ExportsTraces;
+    private readonly Quota _lines = new(perSecond: 10);
+
+    /// <summary>Each trace takes a request to each replica. Those of logged requests do not count here.</summary>
+    private readonly Quota _traces = new(perSecond: 100);
+
+    /// <summary>Whether the caller must pass a request to <see cref="Report"/>.</summary>
+    public bool Wants(long tookNs, in TraceContext trace) => tookNs > _slowNs || (_exports && trace.IsSampled);
+
+    public void Report(TracedRequest request)
+    {
+        var times = request.Times;
+        var suppressed = times.AnsweredNs - times.ArrivedNs > _slowNs ? _lines.Take(times.AnsweredNs) : null;
+        if (suppressed is null && (!_exports || _traces.Take(times.AnsweredNs) is null)) return;
+        var report = new PendingReport(coordinator.ThisNode, request, suppressed);
+        if (times.Id.Number == 0) report.Complete([]);
+        else coordinator.Submit(new TraceRequest(times.Id), new RequestContext { Sink = report, Id = 1, DeadlineNs = times.AnsweredNs + TimeoutNs });
+    }
+
+    private sealed class Quota(int perSecond)
+    {
+        private readonly Lock _gate = new();
+        private long _secondEndsNs;
+        private int _taken;
+        private int _refused;
+
+        /// <summary>Returns how many calls were refused since the last one that was not. Returns null if this one is refused.</summary>
+        public int? Take(long nowNs)
+        {
+            lock (_gate)
+            {
+                if (nowNs >= _secondEndsNs) (_secondEndsNs, _taken) = (nowNs + SecondNs, 0);
+                if (_taken == perSecond)
+                {
+                    _refused++;
+                    return null;
+                }
+
+                _taken++;
+                return Interlocked.Exchange(ref _refused, 0);
+            }
+        }
+    }
+
+    /// <summary>Waits for the times of the other nodes.</summary>
+    /// <param name="suppressed">How many slow requests were not logged since the last line. Null if this one is not logged.</param>
+    private sealed class PendingReport(NodeContext node, TracedRequest request, int? suppressed) : IReplySink
+    {
+        public void Reply(ulong requestId, in Answer answer) =>
+            Complete(answer.TryRead(FrameType.TimesReply, TimesReply.Decode, out var reply) ? reply.Nodes : []);
+
+        public void Complete(IReadOnlyList<NodeTimes> nodes)
+        {
+            var seen = request.Times.Seen(node.Self, node.NowNs);
+            var steps = Timeline.Of(request.IsWrite, nodes.Count == 0 ? [seen] : nodes, seen.Arrived);
+            if (suppressed is not null) node.Log.Info(LineOf(steps));
+            if (node.Observer.ExportsTraces) node.Observer.OnTraced(request with { Steps = steps, NameOf = NameOf });
+        }
+
+        private string LineOf(IReadOnlyList<TimelineStep> steps)
+        {
+            var what = $"{request.Consistency} {request.Operation}".TrimStart();
+            var partition = request.Partition is { } known ? $", partition {known.Value}" : "";
+            var failure = request.Error == KvError.None ? "" : $", {request.Error.Name()}";
+            var client = request.Author is null ? "" : $"; client {request.Author}{(request.Client.Port == 0 ? "" : $" port {request.Client.Port}")}";
+            var trace = request.Trace.IsNone ? "" : $"; trace {request.Trace.TraceId:x32}";
+            var more = suppressed == 0 ? "" : $" ({suppressed} more were slow since the last such line)";
+            return $"slow: {what}{partition}, {(request.Times.AnsweredNs - request.Times.ArrivedNs) / 1_000_000} ms{failure}: "
+                + $"{string.Join(", ", steps.Where(step => step.TookUs >= 1000).Select(Describe))}{client}{trace}{more}";
+        }
+
+        private string Describe(TimelineStep step) => $"{step.Describe(NameOf)} {step.TookUs / 1000}{(step.To == 0 ? $" on {NameOf(step.Node)}" : "")}";
+
+        private string NameOf(ushort id) => node.NameOf(new NodeId(id));
+    }
+}

@@ -1,0 +1,117 @@
+using System.Collections.Concurrent;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Etcd;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Diagnostics;
+
+/// <summary>Counts the requests and errors of each token, and samples their clients and keys. The listeners call it, on any thread.</summary>
+internal sealed class ClientActivity(IClock clock)
+{
+    /// <summary>Each token is a label of two metrics. Later ones share a label.</summary>
+    private const int MaxTokens = 100;
+
+    private readonly ConcurrentDictionary<string, TokenCounts> _tokens = new();
+    private readonly TokenCounts _anonymous = new("(anonymous)");
+    private readonly TokenCounts _operators = new("(operator)");
+    private readonly TokenCounts _others = new("(other)");
+    private int _labels;
+
+    public RequestSampler Sampler { get; } = new(clock);
+
+    public IEnumerable<TokenCounts> Counts => _tokens.Values.Concat([_anonymous, _operators, _others]).Where(counts => counts.Requests > 0);
+
+    /// <summary>Notes a request of the binary protocol, which may be malformed.</summary>
+    public void OnRequest(Author client, FrameType type, ReadOnlySpan<byte> body)
+    {
+        Interlocked.Increment(ref CountsOf(client).Requests);
+        if (Sampler.Draw() is not (> 0 and var weight)) return;
+        try
+        {
+            Sample(weight, client, type, body);
+        }
+        catch (WireException)
+        {
+            Sampler.Add(weight, client, type.HasEffect(), key: default);
+        }
+    }
+
+    public void OnEtcdCall(Author client, EtcdValidation call)
+    {
+        Interlocked.Increment(ref CountsOf(client).Requests);
+        if (Sampler.Draw() is not (> 0 and var weight)) return;
+
+        // A transaction names its key in the comparison, and again in each branch.
+        var ranges = call.Accesses.DistinctBy(access => Convert.ToBase64String(access.Keys.Start.Span)).ToList();
+        if (ranges.Count == 0) Sampler.Add(weight, client, call.MayWrite, key: default);
+        else
+        {
+            var keys = ranges[Random.Shared.Next(ranges.Count)].Keys;
+            Sampler.Add(weight, client, call.MayWrite, keys.Start.Span, isPrefix: !keys.IsKey, ranges.Count);
+        }
+    }
+
+    /// <summary>A failed condition and an absent key are answers, and count as no error.</summary>
+    public void OnError(Author? client, KvError error)
+    {
+        if (error is not (KvError.ConditionFailed or KvError.NotFound)) CountError(client);
+    }
+
+    /// <inheritdoc cref="OnError"/>
+    public void OnEtcdError(Author? client, GrpcCode error)
+    {
+        if (error is not (GrpcCode.FailedPrecondition or GrpcCode.NotFound)) CountError(client);
+    }
+
+    private void CountError(Author? client)
+    {
+        if (client is null) return;
+        Interlocked.Increment(ref CountsOf(client).Errors);
+        if (Sampler.Draw() is > 0 and var weight) Sampler.AddError(weight, client);
+    }
+
+    private void Sample(int weight, Author client, FrameType type, ReadOnlySpan<byte> body)
+    {
+        switch (type)
+        {
+            case FrameType.Get:
+                var get = GetRequestView.Decode(body);
+                var skipped = Random.Shared.Next(get.Count);
+                foreach (var key in get)
+                    if (skipped-- == 0) Sampler.Add(weight, client, isWrite: false, key.Key, keys: get.Count);
+                break;
+            case FrameType.Write:
+                var write = WriteRequestView.Decode(body);
+                skipped = Random.Shared.Next(write.Count);
+                foreach (var operation in write)
+                    if (skipped-- == 0) Sampler.Add(weight, client, isWrite: true, operation.Key, keys: write.Count);
+                break;
+            default:
+                var prefix = type == FrameType.Scan ? ScanRequest.Decode(body).Prefix : type == FrameType.Changes ? ChangesRequest.Decode(body).Prefix : default;
+                Sampler.Add(weight, client, type.HasEffect(), prefix.Span, isPrefix: true);
+                break;
+        }
+    }
+
+    private TokenCounts CountsOf(Author client)
+    {
+        if (client.Kind != AuthorKind.Token) return client.Kind == AuthorKind.Anonymous ? _anonymous : _operators;
+        if (_tokens.TryGetValue(client.Name, out var known)) return known;
+        if (Volatile.Read(ref _labels) == MaxTokens) return _others;
+        lock (_others)
+        {
+            if (_labels < MaxTokens && _tokens.TryAdd(client.Name, new TokenCounts(client.Name))) _labels++;
+            return _tokens.GetValueOrDefault(client.Name, _others);
+        }
+    }
+}
+
+/// <param name="label">The name of a token. Other callers have a word in parentheses.</param>
+internal sealed class TokenCounts(string label)
+{
+    internal long Requests;
+    internal long Errors;
+
+    public string Label => label;
+}

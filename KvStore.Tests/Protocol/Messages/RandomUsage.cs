@@ -1,0 +1,18 @@
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Tests.Protocol.Messages;
+
+/// <summary>Random replies about sizes and activity.</summary>
+internal static class RandomUsage
+{
+    public static SizesReply Sizes(Random random) => new(Key(random), Size(random), [Size(random), Size(random)], [Size(random)]);
+
+    public static ActivityReply Activity(Random random) => new([Row(random)], [Row(random), Row(random)], [(ushort)random.Next(1, 9)]);
+
+    private static SizeRow Size(Random random) => new(Key(random), random.Next(), random.NextInt64(), random.NextInt64());
+
+    private static ActivityRow Row(Random random) =>
+        new(RandomHistories.Author(random), Key(random), random.Next(2) == 0, random.Next(), random.Next(), random.Next());
+
+    private static byte[] Key(Random random) => random.GetItems<byte>("abc/"u8, random.Next(9));
+}
