@@ -27,7 +27,7 @@ usage: ./build.sh VERB [arguments]
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
   bench WHAT [arguments]
-                      WHAT is micro, engine, peers, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
+                      WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
   package [--client]  a .deb and an rpm in out, and the client's NuGet packages in out/nuget; with --client, only those
@@ -376,7 +376,7 @@ bench() {
   need_sdk
   case $what in
     micro | engine) ;;
-    peers | coordination)
+    peers | workloads | coordination)
       need_peers
       build_if_older
       ;;

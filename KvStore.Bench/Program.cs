@@ -11,7 +11,9 @@ using KvStore.Bench.Micro;
 using KvStore.Bench.Moves;
 using KvStore.Bench.Peers;
 using KvStore.Bench.Processes;
+using KvStore.Bench.Workloads;
 using KvStore.Protocol.Client;
+using StackExchange.Redis;
 
 namespace KvStore.Bench;
 
@@ -35,7 +37,8 @@ internal static class Program
             return parsed.Errors.Count > 0 ? UsageExitCode : await parsed.InvokeAsync(invocation);
         }
         catch (Exception error)
-            when (error is ServerStartException or LoadFailedException or KvException or RpcException or FileNotFoundException or OperationCanceledException)
+            when (error is ServerStartException or LoadFailedException or KvException or RpcException or RedisException
+                or FileNotFoundException or OperationCanceledException)
         {
             await Console.Error.WriteLineAsync(error.Message);
             return 1;
@@ -47,6 +50,7 @@ internal static class Program
         MicroCommand.Create(),
         EngineCommand.Create(),
         PeersCommand.Create(),
+        WorkloadsCommand.Create(),
         ClusterCommand.Create(),
         CoordinationCommand.Create(),
         HttpCommand.Create(),

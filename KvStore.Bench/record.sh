@@ -7,6 +7,27 @@ cd "$(dirname "$0")/.."
 results=$(mktemp -d)
 trap 'rm -r "$results"' EXIT
 
+# Debian 12 has etcd 3.4, whose listings are much slower. So this unpacks the packages of Debian 13 into out/etcd, and installs nothing.
+unpack_etcd() (
+  keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p) || true
+  [[ -n $mirror ]] || { echo "record.sh: apt knows no Debian mirror. Run apt-get update, or put etcd 3.5 first in PATH" >&2; exit 1; }
+  mkdir -p out/etcd/{lists/partial,cache}
+  cd out/etcd
+  echo "deb [signed-by=$keyring] $mirror trixie main" > sources.list
+  own=(-qq -o Dir::Etc::sourcelist="$PWD/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$PWD/lists" -o Dir::Cache="$PWD/cache")
+  apt-get "${own[@]}" update
+  apt-get "${own[@]}" download etcd-server etcd-client
+  for package in *.deb; do dpkg -x "$package" .; done
+)
+
+version() { "$@" | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | sed -n 1p; }
+if [[ $(version etcd --version 2> /dev/null) != 3.5.* ]]; then
+  [[ -x out/etcd/usr/bin/etcd ]] || unpack_etcd
+  PATH=$PWD/out/etcd/usr/bin:$PATH
+fi
+
 mapfile -t runs < <(sed -nE 's|^\./build\.sh bench (.*) # ([a-z]+\.jsonl)$|\2 \1|p' docs/explanation/performance.md)
 for run in "${runs[@]}"; do
   read -ra words <<< "$run"
@@ -16,7 +37,6 @@ for run in "${runs[@]}"; do
   "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]
 done
 
-version() { "$@" | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | sed -n 1p; }
 processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
 machine=machine
 if grep -qw hypervisor /proc/cpuinfo; then machine="virtual machine"; fi

@@ -20,18 +20,26 @@ internal static class ClusterCommand
             new HistoryPart(common),
             new KeyHistoryPart(common),
         ];
-        string[] names = [.. all.Select(static part => part.Name)];
+        var command = new Command("cluster", "measure whole clusters");
+        common.AddTo(command, ["kvd"]);
+        return WithParts(command, common, all, []);
+    }
+
+    /// <summary>Makes a command run the parts that `--parts` selects, one after the other.</summary>
+    /// <param name="onRequest">The parts that run only when they are named.</param>
+    public static Command WithParts(Command command, CommonOptions common, IClusterPart[] byDefault, IClusterPart[] onRequest)
+    {
+        IClusterPart[] all = [.. byDefault, .. onRequest];
         var parts = new Option<string[]>("--parts")
         {
             Description = "what to measure",
             AllowMultipleArgumentsPerToken = true,
-            DefaultValueFactory = _ => names,
+            DefaultValueFactory = _ => [.. byDefault.Select(static part => part.Name)],
         };
-        parts.AcceptOnlyFromAmong(names);
-        var command = new Command("cluster", "measure whole clusters") { parts };
-        foreach (Option option in all.SelectMany(static part => part.Options))
+        parts.AcceptOnlyFromAmong([.. all.Select(static part => part.Name)]);
+        command.Options.Add(parts);
+        foreach (Option option in all.SelectMany(static part => part.Options).Distinct())
             command.Options.Add(option);
-        common.AddTo(command, ["kvd"]);
         command.SetAction(async (arguments, cancellation) =>
         {
             var rows = new List<ReportRow>();

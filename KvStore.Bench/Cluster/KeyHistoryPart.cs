@@ -36,13 +36,13 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
         rows.Add(new ReportRow($"rollback of {100_000 / scale} keys, over a tenth of them", rollbackMore, rollback, null, "s", Goal.AtMost(10)));
 
         var value = new KeySpace(0, 256).Value;
-        rows.Add(await SizeAsync(cluster, "overwrites of one key", 1_000_000 / scale, cancellation, async number =>
-            await client.PutAsync("{size}/one", value, cancellation: cancellation)));
-        rows.Add(await SizeAsync(cluster, "keys that come and go", 1_000_000 / scale, cancellation, async number =>
+        rows.Add(await SizeAsync(cluster, "overwrites of one key", 1_000_000 / scale, async number =>
+            await client.PutAsync("{size}/one", value, cancellation: cancellation), cancellation));
+        rows.Add(await SizeAsync(cluster, "keys that come and go", 1_000_000 / scale, async number =>
         {
             await client.PutAsync($"{{size}}/{number}", value, cancellation: cancellation);
             await client.DeleteAsync($"{{size}}/{number}", cancellation: cancellation);
-        }));
+        }, cancellation));
         return rows;
     }
 
@@ -87,7 +87,7 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
     }
 
     /// <summary>Returns the largest size that the histories had while a step ran many times.</summary>
-    private static async Task<ReportRow> SizeAsync(KvdCluster cluster, string what, int times, CancellationToken cancellation, Func<int, ValueTask> step)
+    private static async Task<ReportRow> SizeAsync(KvdCluster cluster, string what, int times, Func<int, ValueTask> step, CancellationToken cancellation)
     {
         await CommandAsync(cluster, cancellation, "history", "enable", "{size}/");
         double before = await MibAsync(), largest = before;

@@ -6,13 +6,21 @@ using KvStore.Bench.Reports;
 namespace KvStore.Bench.Cluster;
 
 /// <summary>
-/// `sizes`: what a put costs on all nodes together, in clusters of 3, 5 and 9 nodes with their default numbers of partitions. A put always has three replicas,
-/// but a larger cluster spreads the same load over more logs and links, so fewer puts share a sync and a frame. The puts of one client share
-/// nothing at any size, so they show the work itself.
+/// `sizes`: how the capacity grows from 3 to 6 and 9 nodes, with their default numbers of partitions. On separate machines, the busiest node limits a cluster.
+/// So its CPU time for each operation of the whole cluster predicts the capacity, even where all nodes share the cores of one machine.
 /// </summary>
 internal sealed class SizesPart(CommonOptions common) : IClusterPart
 {
-    private static readonly int[] Sizes = [3, 5, 9];
+    private const int ClientsPerThreeNodes = 64;
+
+    private static readonly int[] Sizes = [3, 6, 9];
+
+    private static readonly Dictionary<LoadOperation, string> Operations = new()
+    {
+        [LoadOperation.StrongPut] = "strong put",
+        [LoadOperation.FastPut] = "fast put",
+        [LoadOperation.LocalGet] = "get",
+    };
 
     public string Name => "sizes";
 
@@ -25,37 +33,41 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
         await using var clusters = new ClusterSet();
         clusters.AddRange(common.Catalog(arguments).CreateKvdOfSizes(Sizes));
         await Alternation.StartAsync(clusters, keys, cancellation);
-        var alternation = new Alternation(keys, quick ? 1 : 7, TimeSpan.FromSeconds(quick ? 0.5 : 1), Console.Error);
-        return
+        LoadSeries[] all =
         [
-            .. await CompareAsync(alternation, clusters, clients: 64, cancellation),
-            .. await CompareAsync(alternation, clusters, clients: 1, cancellation),
+            .. from operation in Operations.Keys
+               from cluster in clusters
+               select new LoadSeries(cluster, operation, ClientsPerThreeNodes * cluster.Size / 3),
         ];
-    }
-
-    private static async Task<List<ReportRow>> CompareAsync(Alternation alternation, ClusterSet clusters, int clients, CancellationToken cancellation)
-    {
-        LoadOperation[] operations = [LoadOperation.StrongPut, LoadOperation.FastPut];
-        LoadSeries[] all = [.. operations.SelectMany(operation => clusters.Select(cluster => new LoadSeries(cluster, operation, clients)))];
-        await Console.Error.WriteAsync($"sizes, {clients} client(s), round");
-        await alternation.MeasureAsync(all, cancellation);
+        await Console.Error.WriteAsync("sizes, round");
+        await new Alternation(keys, quick ? 1 : 7, TimeSpan.FromSeconds(quick ? 0.3 : 1), Console.Error).MeasureAsync(all, cancellation);
         if (all.SelectMany(static series => series.Rounds).SelectMany(static window => window.Load.Errors.Keys).FirstOrDefault() is { } error)
-            throw new LoadFailedException($"a put failed, so the costs are not those of a healthy cluster: {error}");
-        return [.. all.Select(series => RowOf(series, all.First(smallest => smallest.Operation == series.Operation)))];
+            throw new LoadFailedException($"an operation failed, so the costs are not those of a healthy cluster: {error}");
+        return [.. all.SelectMany(series => RowsOf(series, all.First(smallest => smallest.Operation == series.Operation)))];
     }
 
-    /// <summary>The cost in the smallest cluster stands in the column of the peer.</summary>
-    private static ReportRow RowOf(LoadSeries series, LoadSeries smallest)
+    private static IEnumerable<ReportRow> RowsOf(LoadSeries series, LoadSeries smallest)
     {
-        string mode = series.Operation == LoadOperation.StrongPut ? "strong" : "fast";
-        string name = $"CPU of a {mode} put, {series.Cluster.Size} nodes, {series.Clients} client(s)"
-            + $" ({TextTable.Number(Median(series, static window => window.Syncs))} syncs,"
-            + $" {TextTable.Number(Median(series, static window => window.Segments))} segments)";
-        bool isCompared = series != smallest;
-        return new ReportRow(name, CpuUs(series), isCompared ? CpuUs(smallest) : null, null, "us", isCompared ? Goal.AtMost(1.3) : null);
+        string name = $"{Operations[series.Operation]}, {series.Cluster.Size} nodes";
+        yield return new ReportRow($"{name}: CPU of the busiest node", Median(static window => window.BusiestUs), null, null, "us", null)
+        {
+            Details = new Dictionary<string, object>
+            {
+                ["clients"] = series.Clients,
+                ["server_us_per_op"] = Median(static window => window.Load.ServerUsPerOperation),
+                ["syncs_per_op"] = Median(static window => window.Syncs),
+                ["segments_per_op"] = Median(static window => window.Segments),
+            },
+        };
+        if (series == smallest)
+            yield break;
+        var gain = Spread.OfRatios(smallest.Rounds.Select(static window => window.BusiestUs), series.Rounds.Select(static window => window.BusiestUs));
+        Goal? goal = series is { Operation: LoadOperation.StrongPut, Cluster.Size: 9 } ? Goal.AtLeast(2.3) : null;
+        yield return new ReportRow($"{name}: capacity over {smallest.Cluster.Size} nodes", gain.Median, null, null, "x", goal)
+        {
+            Details = new Dictionary<string, object> { ["min"] = gain.Min, ["max"] = gain.Max },
+        };
+
+        double Median(Func<LoadWindow, double> figure) => Statistics.Median(series.Rounds.Select(figure));
     }
-
-    private static double CpuUs(LoadSeries series) => Median(series, static window => window.Load.ServerUsPerOperation);
-
-    private static double Median(LoadSeries series, Func<LoadWindow, double> figure) => Statistics.Median(series.Rounds.Select(figure));
 }

@@ -38,6 +38,32 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
         }
     }
 
+    /// <summary>Warms up, and then measures each series once in each round. Returns the windows of each series.</summary>
+    public static async Task<List<TWindow>[]> RunAsync<TSeries, TWindow>(
+        IReadOnlyList<TSeries> all, Func<TSeries, TimeSpan, Task<TWindow>> measure, int rounds, TimeSpan window, TextWriter progress)
+    {
+        // The runtime optimizes the generator in stages, for many seconds. Until then the generator is up to twice as slow, and takes the servers' cores.
+        for (int warmUp = 0; warmUp < MaxWarmUpRounds; warmUp++)
+        {
+            (TimeSpan compiling, long started) = (JitInfo.GetCompilationTime(), Stopwatch.GetTimestamp());
+            foreach (TSeries series in all)
+                await measure(series, window / 2);
+            if (JitInfo.GetCompilationTime() - compiling < Stopwatch.GetElapsedTime(started) * MaxCompilingShare)
+                break;
+        }
+        List<TWindow>[] windows = [.. all.Select(static _ => new List<TWindow>())];
+        for (int round = 1; round <= rounds; round++)
+        {
+            await progress.WriteAsync($" {round}");
+
+            // The order is reversed in every other round, so that no series always follows the background work of the same other one.
+            foreach ((int index, TSeries series) in round % 2 == 1 ? all.Index() : all.Index().Reverse())
+                windows[index].Add(await measure(series, window));
+        }
+        await progress.WriteLineAsync();
+        return windows;
+    }
+
     /// <summary>Adds one window per round to each series. All series of a cluster must have the same number of clients, whose connections they share.</summary>
     public async Task MeasureAsync(IReadOnlyList<LoadSeries> all, CancellationToken cancellation)
     {
@@ -46,25 +72,9 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
         {
             foreach (LoadSeries series in all.DistinctBy(static series => series.Cluster))
                 await ConnectAsync(targets[series.Cluster] = series.Cluster.CreateTarget(ConnectionDesign.PerClient), series, cancellation);
-
-            // The runtime optimizes the generator in stages, for many seconds. Until then the generator is up to twice as slow, and takes the servers' cores.
-            for (int warmUp = 0; warmUp < MaxWarmUpRounds; warmUp++)
-            {
-                (TimeSpan compiling, long started) = (JitInfo.GetCompilationTime(), Stopwatch.GetTimestamp());
-                foreach (LoadSeries series in all)
-                    await MeasureAsync(series, window / 2);
-                if (JitInfo.GetCompilationTime() - compiling < Stopwatch.GetElapsedTime(started) * MaxCompilingShare)
-                    break;
-            }
-            for (int round = 1; round <= rounds; round++)
-            {
-                await progress.WriteAsync($" {round}");
-
-                // The order is reversed in every other round, so that no series always follows the background work of the same other one.
-                foreach (LoadSeries series in round % 2 == 1 ? all : all.Reverse())
-                    series.Rounds.Add(await MeasureAsync(series, window));
-            }
-            await progress.WriteLineAsync();
+            List<LoadWindow>[] measured = await RunAsync(all, MeasureAsync, rounds, window, progress);
+            foreach ((LoadSeries series, List<LoadWindow> windows) in all.Zip(measured))
+                series.Rounds.AddRange(windows);
         }
         finally
         {

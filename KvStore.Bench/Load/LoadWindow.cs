@@ -8,7 +8,8 @@ namespace KvStore.Bench.Load;
 /// <param name="Switches">How often a thread of the servers was scheduled.</param>
 /// <param name="Syncs">The syncs of the servers' logs. NaN if the store does not count them.</param>
 /// <param name="Segments">The TCP segments that the whole machine sent, the generator's included.</param>
-internal sealed record LoadWindow(LoadResult Load, double Switches, double Syncs, double Segments)
+/// <param name="BusiestUs">The CPU time of the server that used most, in microseconds.</param>
+internal sealed record LoadWindow(LoadResult Load, double Switches, double Syncs, double Segments, double BusiestUs)
 {
     /// <summary>The time in which the queues fill, as a part of the measured time.</summary>
     private const double WarmUp = 0.1;
@@ -24,13 +25,15 @@ internal sealed record LoadWindow(LoadResult Load, double Switches, double Syncs
         // The syncs are read first and last, because the servers do work to report them.
         double syncs = await cluster.CountSyncsAsync(cancellation);
         (double switches, double segments) = (cluster.Switches, SentSegments());
+        double[] before = [.. cluster.Processes.Select(static process => process.CpuSeconds)];
         LoadResult load = await ClosedLoop.MeasureAsync(target, keys, operation, clients, timing, () => cluster.CpuSeconds);
+        double[] used = [.. cluster.Processes.Zip(before, static (process, earlier) => process.CpuSeconds - earlier)];
         (switches, segments) = (cluster.Switches - switches, SentSegments() - segments);
         syncs = await cluster.CountSyncsAsync(cancellation) - syncs;
 
         // The counts include the warm-up, and the operation that each client had in flight when the time ended.
         double operations = (load.Operations * (1 + WarmUp)) + clients;
-        return new LoadWindow(load, switches / operations, syncs / operations, segments / operations);
+        return new LoadWindow(load, switches / operations, syncs / operations, segments / operations, load.ServerUsPerOperation * used.Max() / used.Sum());
     }
 
     private static long SentSegments()

@@ -37,6 +37,16 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     public KvdCluster CreateBaseline(KvdBinary binary, bool isSecured) =>
         new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName) { IsSecured = isSecured };
 
+    /// <summary>A kvd cluster with etcd listeners.</summary>
+    /// <param name="slot">Which tens of the ports it takes, from 0 to 5. etcd has 1, and Redis has 2.</param>
+    /// <param name="baseline">Another build of kvd.</param>
+    public KvdCluster CreateWithListener(int slot, KvdBinary? baseline = null, bool isSecured = false) =>
+        new(baseline ?? Kvd, dataParent, firstPort + (slot * PortsPerStore), partitions, name: baseline is null ? "kvd" : KvdCluster.BaselineName)
+        {
+            HasEtcdListener = true,
+            IsSecured = isSecured,
+        };
+
     /// <summary>kvd clusters that run at once, each with the default number of partitions for its size. They take the ports of all stores.</summary>
     public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<int> sizes) =>
         sizes.Select((size, i) => new KvdCluster(Kvd, dataParent, firstPort + (2 * sizes.Take(i).Sum()), Topology.PartitionsFor(size), size));

@@ -12,6 +12,8 @@ internal sealed class BenchResults(string text)
     /// <summary>A sentence that names the hardware and the other stores' versions.</summary>
     public static string Machine => Read("machine.txt").Trim();
 
+    public IEnumerable<string> Names => _rows.Select(row => (string)row["name"]!);
+
     public static BenchResults Of(string run) => new(Read($"{run}.jsonl"));
 
     /// <summary>A field of the only row whose name begins with <paramref name="name"/>.</summary>

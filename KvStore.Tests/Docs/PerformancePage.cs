@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace KvStore.Tests.Docs;
 
@@ -12,6 +13,8 @@ internal static class PerformancePage
     private static readonly BenchResults Growth = BenchResults.Of("growth");
     private static readonly BenchResults Http = BenchResults.Of("http");
     private static readonly BenchResults Etcd = BenchResults.Of("etcd");
+    private static readonly BenchResults Workloads = BenchResults.Of("workloads");
+    private static readonly BenchResults Sizes = BenchResults.Of("sizes");
 
     public static string Block(string name) => name switch
     {
@@ -36,6 +39,11 @@ internal static class PerformancePage
             OperationRow("fast put"),
             OperationRow("quorum get"),
             OperationRow("local get")),
+        "workloads" => WorkloadsTable(),
+        "cliffs" => Table(
+            ["store", "operation", "time", "compared with", "ratio"],
+            [.. WorkloadsLike("^(kvd|etcd) ?[0-9.]*: (.*), over (.*)$").Select(CliffRow)]),
+        "sizes" => Table(["request", "3 nodes", "6 nodes", "9 nodes"], SizesRow("strong put"), SizesRow("fast put"), SizesRow("get")),
         "growth" => Table(
             ["records", "500,000", "5,000,000"],
             GrowthRow("all nodes killed, until healthy", "s"),
@@ -84,6 +92,42 @@ internal static class PerformancePage
         Cell(Loaded(Peers, $"kvd {request}", "p99_us") / 1000, "ms"),
         Cell(Loaded(Peers, $"kvd {request}", "server_us_per_op"), "µs"),
     ];
+
+    private static IEnumerable<Match> WorkloadsLike(string pattern) =>
+        Workloads.Names.Select(name => Regex.Match(name, pattern)).Where(match => match.Success);
+
+    /// <summary>Has a line for each workload that the run has compared with another store, and names that store's version.</summary>
+    private static string WorkloadsTable()
+    {
+        var cells = WorkloadsLike("^(?!latency)(.*), (over (?:etcd|Redis) .*)$").ToList();
+        string[] peers = [.. cells.Select(cell => cell.Groups[2].Value).Distinct()];
+        return Table(["workload", "kvd's CPU", .. peers], [.. cells.GroupBy(cell => cell.Groups[1].Value, cell => cell.Value).Select(Row)]);
+
+        string[] Row(IGrouping<string, string> names) =>
+        [
+            names.Key,
+            Cell(Workloads.Figure(names.First()), "µs"),
+            .. peers.Select(peer => $"{names.Key}, {peer}").Select(name => names.Contains(name) ? Cell(Workloads.Figure(name, "ratio"), "×") : ""),
+        ];
+    }
+
+    private static string[] CliffRow(Match name) =>
+    [
+        name.Groups[1].Value,
+        name.Groups[2].Value,
+        Cell(Workloads.Figure(name.Value), "µs"),
+        name.Groups[3].Value,
+        Cell(Workloads.Figure(name.Value, "ratio"), "×"),
+    ];
+
+    private static string[] SizesRow(string request)
+    {
+        return [request, Cpu(3), Larger(6), Larger(9)];
+
+        string Cpu(int nodes) => Cell(Sizes.Figure($"{request}, {nodes} nodes: CPU"), "µs");
+
+        string Larger(int nodes) => $"{Cpu(nodes)} ({Cell(Sizes.Figure($"{request}, {nodes} nodes: capacity"), "×")})";
+    }
 
     private static string[] GrowthRow(string what, string unit) =>
     [

@@ -19,7 +19,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
     /// <summary>Addresses of gRPC and of the JSON gateway of the three members, `host:port`.</summary>
     public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(2 * member))];
 
-    private string[] ClientUrls => [.. Enumerable.Range(0, Servers).Select(ClientUrl)];
+    public IReadOnlyList<string> ClientUrls => [.. Enumerable.Range(0, Servers).Select(ClientUrl)];
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) => new EtcdTarget(ClientUrls, design, _certificate);
 
@@ -35,7 +35,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
             "--name", name, "--data-dir", Data.Sub(name), "--logger", "zap", "--log-level", "error",
             "--listen-client-urls", ClientUrl(server), "--advertise-client-urls", ClientUrl(server),
             "--listen-peer-urls", PeerUrl(server), "--initial-advertise-peer-urls", PeerUrl(server),
-            "--initial-cluster", everyone, "--initial-cluster-state", "new",
+            "--initial-cluster", everyone, "--initial-cluster-state", "new", "--quota-backend-bytes", $"{8L << 30}",
         ];
         if (isSecured)
         {

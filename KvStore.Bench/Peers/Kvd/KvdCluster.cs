@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Etcd;
@@ -17,7 +18,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>A cluster of this name has etcd listeners, and gets its load through them. It has neither TLS nor the HTTP API, and no node joins it.</summary>
     public const string EtcdName = "kvd-etcd";
 
-    private const string TokenName = "kvd-bench";
+    public const string TokenName = "kvd-bench";
+
     private const int FourthNode = Servers;
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
@@ -26,13 +28,13 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     private bool _initialised;
 
-    public override string Settings => $"{size} nodes, {partitions} partitions, defaults: " + (HasEtcd
+    public override string Settings => $"{size} nodes, {partitions} partitions, defaults: " + (StandsInForEtcd
         ? "a put is acknowledged after a majority's fdatasync; puts and linearizable gets over gRPC, at the primary of etcd's keys"
         : "fast is acknowledged after the primary's fdatasync, strong after a majority's; gets at the primaries");
 
     public override int Size => size;
 
-    public override LoadOperation FillOperation => HasEtcd ? LoadOperation.StrongPut : LoadOperation.FastPut;
+    public override LoadOperation FillOperation => StandsInForEtcd ? LoadOperation.StrongPut : LoadOperation.FastPut;
 
     /// <summary>Client addresses of the nodes, `host:port`.</summary>
     public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, size).Select(Endpoint)];
@@ -55,12 +57,15 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Addresses of the HTTP API of the three nodes, `host:port`.</summary>
     public IReadOnlyList<string> ApiAddresses => [.. Enumerable.Range(0, Servers).Select(ApiAddress)];
 
+    /// <summary>Whether the nodes serve etcd's API. Such a cluster has no ports left for the HTTP API or a fourth node.</summary>
+    public bool HasEtcdListener { get; init; } = name == EtcdName;
+
     public IReadOnlyList<string> EtcdUrls => [.. Enumerable.Range(0, size).Select(server => $"http://{EtcdAddress(server)}")];
 
-    private bool HasEtcd => Name == EtcdName;
+    private bool StandsInForEtcd => Name == EtcdName;
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        HasEtcd ? new EtcdTarget(EtcdUrls, design, certificate: null) : new KvdTarget(Endpoints, design, Credentials);
+        StandsInForEtcd ? new EtcdTarget(EtcdUrls, design, certificate: null) : new KvdTarget(Endpoints, design, Credentials);
 
     public override Task<double> CountSyncsAsync(CancellationToken cancellation) => SumMetricAsync("kvd_wal_fsync_duration_seconds_count", cancellation);
 
@@ -76,7 +81,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return sum;
     }
 
-    public override (string Program, string[] Arguments) CommandLineGet(string key) => CommandLine("get", HasEtcd ? "{etcd}" + key : key);
+    public override (string Program, string[] Arguments) CommandLineGet(string key) => CommandLine("get", StandsInForEtcd ? "{etcd}" + key : key);
 
     /// <summary>Program and arguments of a kvctl command for this cluster.</summary>
     public (string Program, string[] Arguments) CommandLine(params string[] command) => (binary.ControlPath, ["--endpoints", Endpoint(0), .. command]);
@@ -85,6 +90,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public Task<KvClient> ConnectAsync(CancellationToken cancellation) => KvClient.ConnectAsync(
         new KvClientOptions { Endpoints = Endpoints, InlineCompletions = true, Name = "kvd-bench", Timeout = Patience, ConnectTimeout = Patience },
         cancellation);
+
+    /// <summary>The authority that has issued the certificates of the nodes' listeners.</summary>
+    public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>
+        X509Certificate2.CreateFromPem((await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(0), "cluster", "ca"], cancellation)).Output);
 
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
@@ -123,7 +132,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         [
             .. CommandPrefix(server), binary.ServerPath,
             "run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node,
-            .. HasEtcd ? ["--etcd", EtcdAddress(server)] : Array.Empty<string>(),
+            .. HasEtcdListener ? ["--etcd", EtcdAddress(server)] : Array.Empty<string>(),
         ];
         return ServerProcess.Start(node, command[0], HasApi ? [.. command[1..], "--api", ApiAddress(server)] : command[1..], Data.Sub(node + ".log"));
     }
@@ -138,7 +147,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             _initialised = true;
         }
         return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation))
-            && (!HasEtcd || await EtcdTarget.FindLeaderAsync(EtcdUrls, pinned: null, cancellation) is not null);
+            && (!HasEtcdListener || await EtcdTarget.FindLeaderAsync(EtcdUrls, pinned: null, cancellation) is not null);
     }
 
     /// <summary>The first node bootstraps the cluster, and the others join.</summary>

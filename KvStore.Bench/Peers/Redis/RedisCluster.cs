@@ -16,6 +16,8 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
 
     public override LoadOperation FillOperation => LoadOperation.FastPut;
 
+    public string Primary => Address(0);
+
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
         new RedisTarget(new IPEndPoint(IPAddress.Loopback, FirstPort), design, _certificate);
 
