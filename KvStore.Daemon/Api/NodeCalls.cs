@@ -47,7 +47,8 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     public Task<LeasesReply> LeasesAsync(LeasesRequest request) =>
         Send(new OtherRequest(FrameType.Leases, request.Encode), FrameType.LeasesReply, LeasesReply.Decode);
 
-    public Task<SizesReply> SizesAsync(SizesRequest request) => Send(new OtherRequest(FrameType.Sizes, request.Encode), FrameType.SizesReply, SizesReply.Decode);
+    public Task<SizesReply> SizesAsync(SizesRequest request) =>
+        Send(new OtherRequest(FrameType.Sizes, request.Encode), FrameType.SizesReply, SizesReply.Decode);
 
     public Task<ActivityReply> ActivityAsync() => Send(new OtherRequest(FrameType.Activity), FrameType.ActivityReply, ActivityReply.Decode);
 

@@ -3,6 +3,7 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;

@@ -82,7 +82,8 @@ internal static class BatchOperations
         return Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition) with { ReturnsPrevious = returnsPrevious };
     }
 
-    private static WriteOperation Checked(WriteKind? kind, byte[]? key, JsonProperty? value, (long? Min, long? Max) bounds, ulong ttlMs, WriteCondition condition)
+    private static WriteOperation Checked(
+        WriteKind? kind, byte[]? key, JsonProperty? value, (long? Min, long? Max) bounds, ulong ttlMs, WriteCondition condition)
     {
         if (kind is not { } known) throw new FormatException("\"op\" is missing");
         key = JsonFields.RequiredKey(key);

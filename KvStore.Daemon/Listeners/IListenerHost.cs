@@ -1,8 +1,8 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
-using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Peers;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 

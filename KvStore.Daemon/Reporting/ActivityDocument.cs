@@ -58,7 +58,8 @@ internal static class ActivityDocument
 
     private static double RateOf(long count) => (double)count / ActivityReply.WindowSeconds;
 
-    private static string Shown(long count) => RateOf(count) is > 0 and < 10 ? HumanText.Invariant($"{RateOf(count):F1}") : HumanText.Count((long)RateOf(count));
+    private static string Shown(long count) =>
+        RateOf(count) is > 0 and < 10 ? HumanText.Invariant($"{RateOf(count):F1}") : HumanText.Count((long)RateOf(count));
 
     private static DocumentWriter WriteRates(DocumentWriter document, ActivityRow row) => document
         .Text("client", $"{row.Client}")

@@ -47,17 +47,17 @@ internal static class SizesDocument
         Schema, ok: true, "The keys and bytes under a prefix.",
         [
             new("prefix", Shape.Bytes, "the prefix"),
-            new("keys", Shape.Integer, "the number of its keys"),
+            new("key_count", Shape.Integer, "the number of its keys"),
             .. Sizes,
             new("folder_count", Shape.Integer, "the number of its folders, listed or not"),
             new("direct_keys", Shape.Integer, "the number of keys without a slash after the prefix"),
             new("direct_bytes", Shape.Integer, "the size of those keys and their values"),
             new("folders", Shape.List(Shape.Object(
-                [new("prefix", Shape.Bytes, "the folder, with its slash"), new("keys", Shape.Integer, "its keys, at any depth"), .. Sizes])),
+                [new("prefix", Shape.Bytes, "the folder, with its slash"), new("key_count", Shape.Integer, "its keys, at any depth"), .. Sizes])),
                 "the largest folders, the largest first"),
             new("largest_keys", Shape.List(Shape.Object([RecordFields.Key, .. Sizes])), "the ten largest records, the largest first"),
         ]);
 
     private static DocumentWriter Folder(DocumentWriter document, SizeRow row) =>
-        document.Bytes("prefix", row.Name).Number("keys", row.Keys).Number("key_bytes", row.KeyBytes).Number("value_bytes", row.ValueBytes);
+        document.Bytes("prefix", row.Name).Number("key_count", row.Keys).Number("key_bytes", row.KeyBytes).Number("value_bytes", row.ValueBytes);
 }

@@ -91,7 +91,8 @@ internal sealed record ActivityReply(IReadOnlyList<ActivityRow> Clients, IReadOn
     public static ActivityReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
-        return new ActivityReply(reader.ReadList(ActivityRow.Decode, MaxRows), reader.ReadList(ActivityRow.Decode, MaxRows), reader.ReadNumbers(ushort.MaxValue));
+        return new ActivityReply(
+            reader.ReadList(ActivityRow.Decode, MaxRows), reader.ReadList(ActivityRow.Decode, MaxRows), reader.ReadNumbers(ushort.MaxValue));
     }
 
     private static ActivityRow Total(IEnumerable<ActivityRow> rows) =>

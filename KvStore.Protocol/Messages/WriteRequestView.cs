@@ -109,7 +109,8 @@ public readonly ref partial struct WriteRequestView
 
         static RequestFault NeedsLevel(string features, byte needed) => new(
             KvError.UnsupportedVersion,
-            $"{features} need feature level {needed}, and the cluster's upgrade is not final: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+            $"{features} need feature level {needed}, and the cluster's upgrade is not final: "
+            + "upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
     }
 
     public WriteOperations GetEnumerator() => new(Count, Operations);

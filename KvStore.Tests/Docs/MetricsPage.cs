@@ -12,7 +12,7 @@ namespace KvStore.Tests.Docs;
 internal static partial class MetricsPage
 {
     /// <summary>The values of these labels depend on the node, so those of the sample are not listed.</summary>
-    private static readonly string[] s_openLabels = ["peer", "node", "state", "role", "level", "version"];
+    private static readonly string[] s_openLabels = ["peer", "node", "state", "role", "level", "version", "token"];
 
     public static string Text()
     {
@@ -45,6 +45,7 @@ internal static partial class MetricsPage
         metrics.ReadSamplesFrom(() => new NodeSample
         {
             Peers = [new PeerLag("n2", 0, 0, 0, IsUp: true)],
+            Tokens = [new("shop")],
             Cluster = HealthSamples.Electing,
             PartitionsByRole = new Dictionary<string, int> { ["primary"] = 1 },
             NewestSnapshot = DateTime.UnixEpoch,

@@ -47,6 +47,7 @@ public sealed partial class EntryPointTests
         ["PlannedKeyHistory"] = "looks keys up, and decodes nothing",
         ["KeyHistoryReader"] = "passes a key on, and decodes nothing",
         ["HistoryPoint"] = "passes a key on; a time goes through RestoreTime.Parse",
+        ["TraceContext.Parse"] = "passes a header on to .NET's ActivityContext.TryParse",
         ["RestoreTime.Read"] = "reads by RestoreTime.Parse",
         ["HistoryHead.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",

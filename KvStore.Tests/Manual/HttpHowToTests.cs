@@ -153,6 +153,7 @@ internal sealed class HttpHowToTests
             cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/Program.cs.txt' Program.cs
             cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/project.xml' clients.csproj
             dotnet build -o out -v quiet --disable-build-servers
+            for tag in n k; do kvctl history enable "$(printf '\173%s\175/' $tag)"; done
             token=$(kvctl token create generated)
             SSL_CERT_FILE=ca.pem dotnet out/clients.dll https://host1:7402 "$token"
             """).ShouldEndWith("NSwag passed\nKiota passed\n");

@@ -81,7 +81,7 @@ internal sealed class IncrementalSnapshotTests
         var key = $"expired{option}/";
         _cluster.Done("put", key, "old", "--ttl", "3s");
         Save();
-        Eventually.Holds(() => _cluster.Operate("get", key, "--quorum").ExitCode == 2);
+        Eventually.Holds(() => _cluster.Operate("get", key, "--quorum").ExitCode == 3);
         _cluster.With(key, "live");
         var restored = _cluster.Operate("snapshot", "restore", _directory, "--at", "latest", option, key, "--overwrite");
         restored.Error.ShouldMatch("has expired by now|has no key");

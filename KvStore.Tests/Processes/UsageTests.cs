@@ -45,7 +45,8 @@ internal sealed class UsageTests
         var folders = records.GroupBy(record => record.Key[..(record.Key.IndexOf('/', prefix.Length) + 1)]).Where(folder => folder.Key != "").ToList();
 
         var sizes = JsonElement.Parse(_cluster.OutputOf("du", prefix, "--limit", "50", "--json"));
-        (Number(sizes, "keys"), BytesOf(sizes), Number(sizes, "folder_count")).ShouldBe((records.Count, records.Sum(record => record.Bytes), folders.Count));
+        (Number(sizes, "key_count"), BytesOf(sizes), Number(sizes, "folder_count"))
+            .ShouldBe((records.Count, records.Sum(record => record.Bytes), folders.Count));
         Number(sizes, "direct_keys").ShouldBe(records.Count - folders.Sum(folder => folder.Count()));
         Rows("folders", "prefix").ShouldBe(Largest(folders.Select(folder => (folder.Key, folder.Sum(record => record.Bytes))), 50));
         Rows("largest_keys", "key").ShouldBe(Largest(records, 10));

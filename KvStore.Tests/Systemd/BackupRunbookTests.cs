@@ -26,11 +26,12 @@ internal sealed class BackupRunbookTests
         using (var cluster = new SystemdCluster())
         {
             var host = Deploy(cluster, secret);
-            host.Run("seq 100 | sed 's/.*/K&=&/' | kvctl import - --format env --prefix shop/");
+            host.Run("seq 100 | sed 's/.*/K&=&/' | kvctl import - --format env --prefix shop/; kvctl put shop/env/PORT 80");
             shop = host.Run("kvctl export shop/");
             StartLoadAndBackups(host);
-            UndoDeletion(host);
-            host.Run("kvctl export shop/").ShouldBe(shop);
+            UndoDeletion(host, "Restore from a backup", shop);
+            host.Run("kvctl history enable shop/");
+            UndoDeletion(host, "Roll back", shop);
 
             AwaitCopy(host);
             host.Run("systemctl is-active writer; systemctl is-active kvd-snapshot.timer");
@@ -89,13 +90,15 @@ internal sealed class BackupRunbookTests
         host.Run("systemctl enable --now kvd-snapshot-incremental.timer");
     }
 
-    private static void UndoDeletion(SystemdHost host)
+    private static void UndoDeletion(SystemdHost host, string section, string shop)
     {
         var before = host.Run("date '+%F %T.%3N'");
         host.Run("kvctl delete --prefix shop/");
         host.Run("kvctl export shop/").ShouldBeEmpty();
-        var runbook = File.ReadLines(Path.Combine(SourceFiles.Root, "docs/runbooks/undo-a-mistake.md"));
-        foreach (var line in runbook.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal)))
+        var runbook = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/runbooks/undo-a-mistake.md"));
+        var lines = runbook.Split($"\n## {section}\n")[1].Split("\n## ")[0].Split('\n');
+        foreach (var line in lines.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal)))
             host.Run(line.Replace("sudo ", "").Replace("14:31", $"'{before}'"));
+        host.Run("kvctl export shop/").ShouldBe(shop);
     }
 }

@@ -11,8 +11,8 @@ internal sealed class WalBudget(NodeContext context, WriteAheadLog wal)
 {
     private const int RecentSeconds = 60;
 
-    /// <summary>The bytes that the WAL had written at each of the last seconds.</summary>
-    private readonly Queue<long> _written = new([0]);
+    /// <summary>The bytes that the WAL had written at each of the last seconds. The log of the previous run counts as just written.</summary>
+    private readonly Queue<long> _written = new([-wal.SizeBytes]);
 
     public void Register(NodeServices services) => services.Every(NodeServices.SecondNs, Tick);
 
@@ -22,10 +22,10 @@ internal sealed class WalBudget(NodeContext context, WriteAheadLog wal)
         _written.Enqueue(written);
         var recent = written - (_written.Count > RecentSeconds ? _written.Dequeue() : _written.Peek());
 
-        // The rate may rise before the next tick. The newest segment may be empty, and only whole ones are dropped.
-        var useful = Math.Max(2 * recent, storage.ReadStatistics().DataBytes) + (2L * context.Options.WalSegmentBytes);
-
         // Log that only followers may need must not be what fills the disk.
-        wal.LimitRetention(Math.Min(useful, (wal.SizeBytes / 2) + (storage.SpareBytes / 2)));
+        var maxBytes = (wal.SizeBytes / 2) + (storage.SpareBytes / 2);
+
+        // Large batches may leave half of a segment unused.
+        wal.LimitRetention(maxBytes, usefulBytes: Math.Max(2 * recent, storage.ReadStatistics().DataBytes));
     }
 }

@@ -41,6 +41,7 @@ internal sealed class LogWriter : IWorkItem
     private long _recycled;
     private long _missingSpace;
     private long _retentionLimit = long.MaxValue;
+    private long _usefulBeyondWritten = long.MaxValue / 2;
 
     public LogWriter(
         WalOptions options, IClock clock, IScheduler scheduler, IWalListener listener, SubmissionQueue queue, SegmentSet segments,
@@ -95,7 +96,11 @@ internal sealed class LogWriter : IWorkItem
     }
 
     /// <summary>It applies when the next segment opens. With fewer than two segments, each one would force a flush.</summary>
-    public void LimitRetention(long bytes) => Volatile.Write(ref _retentionLimit, Math.Max(bytes, 2L * _options.SegmentBytes));
+    public void LimitRetention(long maxBytes, long usefulBytes)
+    {
+        Volatile.Write(ref _retentionLimit, Math.Max(maxBytes, 2L * _options.SegmentBytes));
+        Volatile.Write(ref _usefulBeyondWritten, usefulBytes + (2L * _options.SegmentBytes) - Volatile.Read(ref _bytes));
+    }
 
     public void RequestRecycling()
     {
@@ -230,6 +235,7 @@ internal sealed class LogWriter : IWorkItem
     /// <summary>The budget limits the bytes and also the number of segments, because restarts leave short ones.</summary>
     private bool IsOverBudget() =>
         _segments.Bytes > Math.Min(_options.RetentionBytes, Volatile.Read(ref _retentionLimit))
+        || _segments.Bytes > Volatile.Read(ref _usefulBeyondWritten) + _bytes
         || _segments.Count > 16 + 2 * (_options.RetentionBytes / _options.SegmentBytes);
 
     private static Dictionary<PartitionId, LogIndex> LastEntries(Segment segment)

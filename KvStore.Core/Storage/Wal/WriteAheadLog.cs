@@ -159,7 +159,9 @@ public sealed class WriteAheadLog : IDisposable
     public void SetMissingSpace(long bytes) => _writer.SetMissingSpace(bytes);
 
     /// <summary>Keeps less log for followers than the options allow. Any thread.</summary>
-    internal void LimitRetention(long bytes) => _writer.LimitRetention(bytes);
+    /// <param name="maxBytes">A limit that holds whatever is written.</param>
+    /// <param name="usefulBytes">A limit that grows by what is written after this call, so that a burst does not displace itself.</param>
+    internal void LimitRetention(long maxBytes, long usefulBytes) => _writer.LimitRetention(maxBytes, usefulBytes);
 
     /// <summary>
     /// Writes everything that was submitted, notes that all of it is durable, and ends the threads. Later submissions throw. Reads still work.

@@ -48,9 +48,9 @@ export const showSizes = async prefix => {
     const answer = await sizes(prefix, signal);
     const sizeOf = row => size(row.key_bytes + row.value_bytes);
     const cut = answer.folder_count > answer.folders.length ? ` These are the largest of ${count(answer.folder_count)} folders.` : '';
-    show($('sizes-total'), `${count(answer.keys)} ${answer.keys === 1 ? 'key' : 'keys'} of ${sizeOf(answer)}`,
+    show($('sizes-total'), `${count(answer.key_count)} ${answer.key_count === 1 ? 'key' : 'keys'} of ${sizeOf(answer)}`,
       ...prefix ? [' under ', make('span', { class: 'data' }, ...visible(prefix))] : [], `.${cut}`);
-    show($('sizes-folders'), tableOf(['Folder', 'Keys', 'Size'], answer.folders.map(row => [folderLink(fromField(row.prefix)), count(row.keys), sizeOf(row)])));
+    show($('sizes-folders'), tableOf(['Folder', 'Keys', 'Size'], answer.folders.map(row => [folderLink(fromField(row.prefix)), count(row.key_count), sizeOf(row)])));
     show($('sizes-keys'), tableOf(['Largest keys', 'Size'], answer.largest_keys.map(row => [keyLink(fromField(row.key)), sizeOf(row)])));
   } catch (error) {
     if (signal.aborted) return;

@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Core.Io;
-using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

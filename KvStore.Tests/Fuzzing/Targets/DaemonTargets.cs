@@ -108,7 +108,7 @@ internal static class DaemonTargets
             t => WriteModeOptions.TryParseId(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
             ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
-        Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.TryParse", "Conditions.TryParse"], BatchLines, ReadBatch,
+        Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.Parse", "Conditions.TryParse"], BatchLines, ReadBatch,
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },

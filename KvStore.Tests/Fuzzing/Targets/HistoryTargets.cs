@@ -12,6 +12,8 @@ namespace KvStore.Tests.Fuzzing.Targets;
 /// <summary>The history of etcd's keys, on the wire and in the store.</summary>
 internal static class HistoryTargets
 {
+    private static readonly byte[] s_afterAllKeys = [.. Enumerable.Repeat(byte.MaxValue, 1 << 16)];
+
     public static IEnumerable<IDecoderTarget> All =>
     [
         Target("history-request", ["HistoryRequest.Decode"], r => Bytes(RandomRequest(r).Encode), b => Bytes(HistoryRequest.Decode(b.Span).Encode)),
@@ -19,7 +21,7 @@ internal static class HistoryTargets
             r => Bytes(RandomReply(r).Encode), b => Bytes(HistoryReply.Decode(b.Span).Encode)),
         Target("history-row", ["HistoryRow.Decode"],
             r => Encoded(new HistoryRow(new LogIndex(U64(r)), r.Next(5) == 0 ? null : [.. RandomList(r, 4, RandomChange)])),
-            b => Encoded(HistoryRow.Decode(b.Span, new KeyRange(default, Enumerable.Repeat(byte.MaxValue, 1 << 16).ToArray())))),
+            b => Encoded(HistoryRow.Decode(b.Span, new KeyRange(default, s_afterAllKeys)))),
         Target("deleted-ranges", ["DeletedRanges.Decode"],
             r => Encoded(new DeletedRanges(r.Next(), r.Next(), [.. RandomList(r, 4, one => (new KeyRange(Blob(one, 9), Blob(one, 9)), one.NextInt64()))])),
             b => Encoded(DeletedRanges.Decode(b.Span))),

@@ -22,7 +22,7 @@ internal static class EtcdBugs
         new("resume-ignores-deletions", "a watch resumes only if the dropped rows have deleted none of its keys",
             new PlantedEdit(History + "WatchResume.cs", "history.Deleted?.Excludes(keys, start, oldest) == true", "true")),
         new("resume-ignores-overwritten", "a watch resumes only if no kept row has replaced a put of the dropped ones",
-            new PlantedEdit(History + "WatchResume.cs", "change.Previous?.ModRevision < oldest &&", "change.Previous?.ModRevision <= start &&")),
+            new PlantedEdit(History + "WatchResume.cs", "change.Previous?.ModRevision < oldest", "change.Previous?.ModRevision <= start")),
         new("latch-ignores-compaction", "a latch waits for a compaction that is in the log",
             new PlantedEdit(Latches, "header.IsSystem || Conflicts(payload, latch)", "Conflicts(payload, latch)")),
         new("latch-survives-merge", "a merge voids the granted latches",

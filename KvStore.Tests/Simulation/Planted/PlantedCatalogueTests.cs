@@ -33,7 +33,7 @@ internal sealed class PlantedCatalogueTests
     [Test]
     public void No_expression_is_a_fragment() => PlantedCatalogue.All.SelectMany(bug => bug.Edits)
         .Where(edit => edit.IsExpression).Select(edit => edit.Original.TrimEnd())
-        .Where(text => text.StartsWith("return ", StringComparison.Ordinal) || text[^1] is ',' or '?' or ':' or '=' or '(')
+        .Where(text => text.StartsWith("return ", StringComparison.Ordinal) || text[^1] is ',' or '?' or ':' or '=' or '(' or '&' or '|')
         .ShouldBeEmpty();
 
     [Test]

@@ -13,7 +13,7 @@ internal static class ScanBugs
             Story = "DeadRangeTests",
         },
         new("dead-range-split-keeps-key", "the halves of a split dead range leave out the new key",
-            new PlantedEdit(DeadRanges, "Start = [.. key, 0]", "Start = [.. key]"))
+            new PlantedEdit(DeadRanges, "[.. key, 0]", "key.ToArray()"))
         {
             Story = "DeadRangeTests",
         },

@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Diagnostics;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>
 /// Keeps a random sample of the latest requests, in at most 3 MiB. It takes one request in <see cref="Draw"/>'s weight, which follows the load. Any thread.
@@ -47,11 +47,12 @@ internal sealed class RequestSampler(IClock clock)
         var sinceNs = clock.BootTimeNs - (ActivityReply.WindowSeconds * 1_000_000_000L);
         Sample[] latest;
         lock (_gate) latest = Array.FindAll(_ring, sample => sample.Row is not null && sample.AtNs > sinceNs);
+        var isComplete = latest.All(sample => sample.Row!.Requests <= 1);
         var clients = latest.Select(sample => sample.Row!).Where(row => filter.Covers(row.Key) || row.Client.TokenName == filter.Token);
         var keys = latest.Where(sample => filter.ShowsKeys && sample.Row!.Key.Length > 0 && filter.Covers(sample.Row.Key))
             .Select(sample => sample.Row! with { Reads = sample.Row.Reads * sample.Keys, Writes = sample.Row.Writes * sample.Keys })
             .GroupBy(ActivityReply.NameOf)
-            .Where(rows => rows.Count() >= MinSamples || rows.All(row => row.Requests == 1));
+            .Where(rows => rows.Count() >= MinSamples || (isComplete && rows.All(row => row.Requests == 1)));
         return ActivityReply.Sum(clients, keys.SelectMany(rows => rows), missing: []);
     }
 

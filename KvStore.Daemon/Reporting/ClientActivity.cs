@@ -4,7 +4,7 @@ using KvStore.Core.Node.Etcd;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Diagnostics;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Counts the requests and errors of each token, and samples their clients and keys. The listeners call it, on any thread.</summary>
 internal sealed class ClientActivity(IClock clock)
@@ -88,7 +88,8 @@ internal sealed class ClientActivity(IClock clock)
                     if (skipped-- == 0) Sampler.Add(weight, client, isWrite: true, operation.Key, keys: write.Count);
                 break;
             default:
-                var prefix = type == FrameType.Scan ? ScanRequest.Decode(body).Prefix : type == FrameType.Changes ? ChangesRequest.Decode(body).Prefix : default;
+                var prefix = type == FrameType.Scan ? ScanRequest.Decode(body).Prefix
+                    : type == FrameType.Changes ? ChangesRequest.Decode(body).Prefix : default;
                 Sampler.Add(weight, client, type.HasEffect(), prefix.Span, isPrefix: true);
                 break;
         }
