@@ -3,6 +3,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Reporting;
