@@ -46,7 +46,7 @@ internal static partial class SnapshotDirectory
 
     /// <summary>
     /// Deletes the oldest snapshots of a cluster with their increments. Those of other clusters stay: they may be all that
-    /// is left of a lost one. The new one stays whatever its name says, because the clock may be wrong.
+    /// is left of a lost one. Those with a later time than the new one stay too, and do not count: either clock may be the wrong one.
     /// </summary>
     /// <param name="newest">The file that was just written.</param>
     /// <param name="clusterId">The cluster whose snapshots are pruned.</param>
@@ -58,6 +58,7 @@ internal static partial class SnapshotDirectory
         var older = Directory.GetFiles(Path.GetDirectoryName(newest)!)
             .Where(path => Path.GetFileName(path) != name && TimeOf(Path.GetFileName(path)) is not null && ClusterOf(path, warn) == clusterId)
             .OrderByDescending(path => TimeOf(Path.GetFileName(path))).ToList();
+        older.RemoveAll(path => TimeOf(Path.GetFileName(path)) > TimeOf(name));
         if (older.Count < keep) return;
         foreach (var path in older)
         {

@@ -1,6 +1,6 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Diagnostics;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;

@@ -16,7 +16,6 @@ using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Membership;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Peers;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -2,7 +2,6 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Peers;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 

@@ -22,8 +22,8 @@ internal static class ActivityDocument
     public static void RequireSupport(FeatureLevel level) => level.RequireSupport(FeatureLevel.Retention, "the busiest clients and keys");
 
     public static DocumentWriter Json(ActivityReply activity, NodeNames names) => new DocumentWriter(Schema, ok: true)
-        .List("clients", activity.Clients, (item, row) => WriteRates(item, row).Fraction("errors_per_second", RateOf(row.Errors), 1))
-        .List("keys", activity.Keys, (item, row) => WriteRates(item.Bytes("key", row.Key).Flag("is_prefix", row.IsPrefix), row))
+        .List("top_clients", activity.Clients, (item, row) => WriteRates(item, row).Fraction("errors_per_second", RateOf(row.Errors), 1))
+        .List("top_keys", activity.Keys, (item, row) => WriteRates(item.Bytes("key", row.Key).Flag("is_prefix", row.IsPrefix), row))
         .Texts("missing_nodes", names.All(activity.Missing));
 
     public static string Text(ActivityReply activity, NodeNames names, bool byKey)
@@ -48,9 +48,9 @@ internal static class ActivityDocument
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The busiest clients and keys, estimated from a sample of the last five seconds.",
         [
-            new("clients", Shape.List(Shape.Object([.. Rates, new("errors_per_second", Shape.Number, "estimated failures, without failed conditions")])),
+            new("top_clients", Shape.List(Shape.Object([.. Rates, new("errors_per_second", Shape.Number, "estimated failures, without failed conditions")])),
                 "up to 100 clients, the busiest first"),
-            new("keys", Shape.List(Shape.Object(
+            new("top_keys", Shape.List(Shape.Object(
                 [RecordFields.Key, new("is_prefix", Shape.Flag, "whether it is the start of a scan, a watch, or a key of over 256 bytes"), .. Rates])),
                 "up to 100 keys that the caller may read, the busiest first"),
             new("missing_nodes", Shape.List(Shape.Text), "the nodes that have not answered; their requests are missing"),

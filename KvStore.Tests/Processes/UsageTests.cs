@@ -80,7 +80,7 @@ internal sealed class UsageTests
 
         var own = await ActivityAsync(web);
         Keys(own).ShouldAllBe(row => row == "web web/hot");
-        own.GetProperty("clients").EnumerateArray().ShouldAllBe(row => row.GetProperty("token").GetString() == "web");
+        own.GetProperty("top_clients").EnumerateArray().ShouldAllBe(row => row.GetProperty("token").GetString() == "web");
         Keys(await ActivityAsync(monitor)).ShouldBeEmpty();
         (await web.SendAsync("GET /v1/sizes?prefix=hot/")).Expect(403);
         (await monitor.SendAsync("GET /v1/sizes")).Expect(403);
@@ -92,7 +92,7 @@ internal sealed class UsageTests
         static async Task<JsonElement> ActivityAsync(Api.ApiClient http) => (await http.SendAsync("GET /v1/activity")).Expect(200).Lines.Single();
 
         static string[] Keys(JsonElement activity) =>
-            [.. activity.GetProperty("keys").EnumerateArray().Select(row => $"{row.GetProperty("token")} {Text(row, "key")}")];
+            [.. activity.GetProperty("top_keys").EnumerateArray().Select(row => $"{row.GetProperty("token")} {Text(row, "key")}")];
     }
 
     [Test]

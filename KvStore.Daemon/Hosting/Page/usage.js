@@ -27,7 +27,7 @@ export const drawActivity = async signal => {
   if (signal.aborted) return;
   $('activity').hidden = !answer;
   if (!answer) return;
-  const { clients, keys, missing_nodes: missing } = answer;
+  const { top_clients: clients, top_keys: keys, missing_nodes: missing } = answer;
   show($('busy-clients'), tableOf(
     ['Client', 'Reads/s', 'Writes/s', 'Errors/s'], clients.slice(0, shownRows).map(row => [row.client, ...ratesOf(row), count(row.errors_per_second)])));
   show($('busy-keys'), tableOf(['Key', 'Reads/s', 'Writes/s'], keys.slice(0, shownRows).map(row => [

@@ -106,6 +106,16 @@ internal sealed class RestorePointTests
     }
 
     [Test]
+    public void A_snapshot_of_the_future_neither_goes_nor_pushes_out_another([Values(1, 2)] int keep)
+    {
+        var (newest, future) = (Path.Combine(_directory, "kvd-20200103T000000Z.snapshot"), Path.Combine(_directory, "kvd-20990101T000000Z.snapshot"));
+        File.Copy(FileOf(0), newest);
+        File.Copy(FileOf(0), future);
+        SnapshotDirectory.Thin(newest, clusterId: 9, keep, Assert.Fail);
+        (File.Exists(FileOf(0)), File.Exists(newest), File.Exists(future)).ShouldBe((keep == 2, true, true));
+    }
+
+    [Test]
     public async Task Two_increments_with_one_number_end_the_chain()
     {
         var twin = Path.Combine(Path.GetDirectoryName(FileOf(2))!, ChainFile.NameOf(2, TimeOf(2) + 1));

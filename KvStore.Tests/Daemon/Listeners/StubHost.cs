@@ -5,7 +5,6 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Peers;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -5,8 +5,8 @@ using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Hosting;
+using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Membership.Lifecycle;
-using KvStore.Daemon.Reporting;
 using KvStore.Tests.Simulation;
 using Microsoft.Extensions.Logging.Abstractions;
 

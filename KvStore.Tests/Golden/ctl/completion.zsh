@@ -107,7 +107,7 @@ _kvctl() {
             'token:manage client access tokens'
             'explain:show a key'\''s partition and its replicas'\'' state'
             'top:show live request rates per node, token or key'
-            'du:show keys and bytes per folder, and the largest keys'
+            'du:show the largest folders and keys'
             'leases:list leases, and who holds each lock'
             'doctor:check this host and the cluster for risks'
             'check:run a health check for Nagios or Icinga'

@@ -80,8 +80,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         ServiceUser.AssumeFor(directory);
         var save = new DirectorySave(directory, await SnapshotSave.OfAsync(client, policy, context), context);
         var saved = await (isIncremental ? save.IncrementAsync() : save.SnapshotAsync());
-        if (SnapshotDirectory.Chains(directory)[^1] is var last && last.BeganMs > (long)saved.End.EndedAtMs)
-            context.Say($"kvctl: {last.SnapshotPath} is dated in the future: correct the clocks, or move that file");
+        foreach (var chain in SnapshotDirectory.Chains(directory).Where(chain => chain.BeganMs > (long)saved.End.EndedAtMs))
+            context.Say($"kvctl: {chain.SnapshotPath} is dated in the future, and stops increments: correct the clocks, or move that file");
         if (keep is { } most) SnapshotDirectory.Thin(saved.File, saved.Head.ClusterId, (int)most, context.Say);
         context.Print(saved.Json(), saved.Text(withPause: true));
         return ExitCode.Done;

@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Reporting;
+namespace KvStore.Daemon.Listeners;
 
 /// <summary>
 /// Keeps a random sample of the latest requests, in at most 3 MiB. It takes one request in <see cref="Draw"/>'s weight, which follows the load. Any thread.

@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Etcd;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Reporting;
+namespace KvStore.Daemon.Listeners;
 
 /// <summary>Counts the requests and errors of each token, and samples their clients and keys. The listeners call it, on any thread.</summary>
 internal sealed class ClientActivity(IClock clock)
@@ -106,13 +107,4 @@ internal sealed class ClientActivity(IClock clock)
             return _tokens.GetValueOrDefault(client.Name, _others);
         }
     }
-}
-
-/// <param name="label">The name of a token. Other callers have a word in parentheses.</param>
-internal sealed class TokenCounts(string label)
-{
-    internal long Requests;
-    internal long Errors;
-
-    public string Label => label;
 }

@@ -1,12 +1,12 @@
 using System.Text;
 using KvStore.Core.Io;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Diagnostics;
+namespace KvStore.Tests.Daemon.Listeners;
 
 internal sealed class ClientActivityTests
 {
