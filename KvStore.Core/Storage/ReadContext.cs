@@ -137,7 +137,8 @@ internal sealed unsafe class ReadContext
         start.CopyTo(first[StorageKey.PrefixBytes..]);
         end.CopyTo(bound[StorageKey.PrefixBytes..]);
         includeOverlay &= view.Detached is not null || _overlayThrough > _state.Index;
-        CollectApplied(first, bound);
+        nowMs = nowMs is { } now ? Math.Max(now, _state.TimeMs) : null;
+        if (nowMs is null || !_store.DeadRanges.Cover(start, end, _state.Index, nowMs.Value)) CollectApplied(first, bound);
         if (_applied.Count == 0 && !includeOverlay) return s_empty;
 
         RecordCursor[] stored = [.. _applied];
@@ -150,7 +151,7 @@ internal sealed unsafe class ReadContext
         RecordCursor applied = new BoundedCursor(stored is [var only] ? only : new MergeCursor(stored), last);
 
         // Dead ranges know only applied records. So the overlay is merged in above them.
-        if (nowMs is { } time) applied = new SkippingCursor(applied, last, _store.DeadRanges, view.Active, _state.Index, Math.Max(time, _state.TimeMs));
+        if (nowMs is { } time) applied = new SkippingCursor(applied, last, _store.DeadRanges, view.Active, _state.Index, time);
         var cursor = sources.Count == 0 ? applied : new BoundedCursor(new MergeCursor([.. sources, applied]), last);
         _cursors.Add(cursor);
         try

@@ -38,6 +38,27 @@ internal sealed class DeadRangeTests
         Scan().ShouldBe((Key(Jobs), 0));
     }
 
+    [Test]
+    public void A_listing_of_expired_sessions_needs_no_seek_until_a_put([Values(10, 15, 29)] int fresh)
+    {
+        for (var job = 12; job < 20; job++) Put(job, NowMs);
+        Put(30);
+        Flush();
+        List(30).ShouldBe(("", 8));
+        _store.DeadRanges.Cover(Records.Key(Key(10)), Records.Key(Key(30)), new LogIndex(_index), NowMs).ShouldBeTrue();
+        List(30).ShouldBe(("", 0));
+        List(31).Live.ShouldBe(Key(30));
+        List(13, NowMs - 1).Live.ShouldBe(Key(12));
+        Put(fresh);
+        List(30).Live.ShouldBe(Key(fresh));
+
+        (string Live, int Dead) List(int end, long nowMs = NowMs)
+        {
+            using var scan = _store.OpenScan(Records.Key(Key(10)), Records.Key(Key(end)), includeOverlay: true, nowMs);
+            return Read(scan, nowMs);
+        }
+    }
+
     /// <summary>A page has a limit on the records that it passes, and the partitions of a node share it.</summary>
     [Test]
     public void Short_pages_add_up([Values(7, 500)] int pageRecords)

@@ -1,3 +1,4 @@
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage.MemTable;
 
 namespace KvStore.Core.Storage.Iteration;
@@ -32,6 +33,10 @@ internal sealed class DeadRanges(Lock writer, Func<PartitionMemTable> activeMemT
         var ranges = _ranges;
         return PlaceOf(ranges, key) is >= 0 and var at ? ranges[at] : null;
     }
+
+    /// <summary>Whether one range proves that a scan finds no live record. An empty end means none. Any thread.</summary>
+    public bool Cover(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, LogIndex index, long nowMs) =>
+        !end.IsEmpty && Find(start) is { } range && range.End.AsSpan().SequenceCompareTo(end) >= 0 && range.HoldsAt(index, nowMs);
 
     /// <summary>A key gets a live record. Under the writer's lock.</summary>
     public void OnPut(ReadOnlySpan<byte> key)

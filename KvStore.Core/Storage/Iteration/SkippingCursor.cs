@@ -23,6 +23,9 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
 
     private List<DeadRange>? _found;
 
+    /// <summary>The user key of the seek, as long as all records since then are dead and in one run.</summary>
+    private byte[]? _deadFrom;
+
     // The run of dead records that the cursor is in. Without a start, there is none.
     private byte[]? _start;
     private readonly ArrayBufferWriter<byte> _runEnd = new();
@@ -49,6 +52,7 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     {
         Invariant.Check(_start is null && _found is null);
         inner.Seek(key);
+        if (inner.IsValid && inner.Info.IsDead(nowMs)) _deadFrom = StorageKey.UserKeyOf(key).ToArray();
         Settle();
     }
 
@@ -82,7 +86,21 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
             inner.Seek(target.AsSpan().SequenceCompareTo(end) < 0 ? target : end);
         }
 
+        if (!inner.IsValid) WidenToScan();
         EndRun();
+    }
+
+    /// <summary>
+    /// If a scan has found only a short run, the range also covers the gaps around it. So the next scan needs no seek. A listing
+    /// of sessions finds such a run in most partitions.
+    /// </summary>
+    private void WidenToScan()
+    {
+        var last = StorageKey.UserKeyOf(end);
+        if (_deadFrom is null || last.IsEmpty || _records is < MinRecords or > DeadRange.ShortRecords) return;
+        if (_deadFrom.AsSpan().SequenceCompareTo(_start) < 0) _start = _deadFrom;
+        Keep((last.SequenceCompareTo(_runEnd.WrittenSpan) > 0 ? last : _runEnd.WrittenSpan).ToArray());
+        _savedSteps = 0;
     }
 
     private DeadRange? RangeAt(ReadOnlySpan<byte> key) => known.Find(key) is { } range && range.HoldsAt(index, nowMs) ? range : null;
@@ -117,6 +135,8 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     /// <summary>Ends a full run at a key, and begins the next one there.</summary>
     private void ContinueAt(byte[] key)
     {
+        _deadFrom = null;
+
         // To confirm a long range again would walk all its keys. Only the gap behind it is new.
         if (_records > DeadRange.ShortRecords) BeginRun(_runEnd.WrittenSpan.ToArray());
         if (_savedSteps > 0 || !_runEnd.WrittenSpan.SequenceEqual(key)) Keep(key);
@@ -126,6 +146,7 @@ internal sealed class SkippingCursor(RecordCursor inner, byte[] end, DeadRanges 
     private void EndRun()
     {
         if (_savedSteps >= MinRecords) Keep(_runEnd.WrittenSpan.ToArray());
+        _deadFrom = null;
         BeginRun(null);
     }
 

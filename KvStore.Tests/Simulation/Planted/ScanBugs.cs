@@ -17,6 +17,11 @@ internal static class ScanBugs
         {
             Story = "DeadRangeTests",
         },
+        new("dead-range-covers-too-much", "a scan skips its seek only if a dead range reaches to its end",
+            new PlantedEdit(DeadRanges, "range.End.AsSpan().SequenceCompareTo(end) >= 0", "true"))
+        {
+            Story = "DeadRangeTests",
+        },
         new("filter-trusted-in-old-table", "a listing asks a filter only for the prefixes that its table announces",
             new PlantedEdit("KvStore.Core/Storage/Table/TableReader.cs", "Math.Min(prefixes.Length, _footer.PrefixDepth)", "prefixes.Length"))
         {
