@@ -13,10 +13,13 @@ namespace KvStore.Protocol.Client;
 /// only with <see cref="KvException"/>, whose outcome says whether a write may have taken effect. A strong write that gets no reply is retried until its
 /// deadline, and takes effect at most once. <see cref="KvClientExtensions"/> has the methods for strings and JSON.
 /// </summary>
-public sealed partial class KvClient : IAsyncDisposable, IDisposable
+public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
 {
     /// <summary>The name of the <see cref="System.Diagnostics.ActivitySource"/> that has a span for each get, write and page of a scan.</summary>
     public const string ActivitySourceName = "KvStore.Client";
+
+    /// <summary>The name of the <see cref="System.Diagnostics.Metrics.Meter"/> with durations, retries and connections.</summary>
+    public const string MeterName = "KvStore.Client";
 
     private readonly KvClientOptions _options;
     private readonly ChannelPool _channels;

@@ -7,7 +7,7 @@ using static KvStore.Protocol.Client.KvCancelledException;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// The requests of <see cref="KvClient"/> for strings and UTF-8 literals. They throw <see cref="KvException"/> if they fail, and an
+/// The requests of <see cref="IKvClient"/> for strings and UTF-8 literals. They throw <see cref="KvException"/> if they fail, and an
 /// <see cref="OperationCanceledException"/> if they are cancelled. For a write, that is a <see cref="KvCancelledException"/>.
 /// </summary>
 /// <remarks>As extension methods, they cannot change which method a call in an existing program binds to.</remarks>
@@ -15,12 +15,12 @@ public static partial class KvClientExtensions
 {
     /// <summary>Stores a value.</summary>
     public static ValueTask<WriteResult> PutAsync(
-        this KvClient client, KvBytes key, KvBytes value, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes key, KvBytes value, WriteOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.PutAsync(key.Encode(nameof(key)), value.Encode(nameof(value)), options, cancellation), cancellation);
 
     /// <summary>Stores a value if the key has no record. Returns false if it has one. Of concurrent callers, at most one gets true.</summary>
     public static async ValueTask<bool> TryAddAsync(
-        this KvClient client, KvBytes key, KvBytes value, WriteOptions options = default, CancellationToken cancellation = default)
+        this IKvClient client, KvBytes key, KvBytes value, WriteOptions options = default, CancellationToken cancellation = default)
     {
         Require.NoCondition(options);
         try
@@ -36,18 +36,18 @@ public static partial class KvClientExtensions
 
     /// <inheritdoc cref="KvClient.DeleteAsync"/>
     public static ValueTask<WriteResult> DeleteAsync(
-        this KvClient client, KvBytes key, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes key, WriteOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.DeleteAsync(key.Encode(nameof(key)), options, cancellation), cancellation);
 
     /// <inheritdoc cref="KvClient.AddAsync"/>
     public static ValueTask<long> AddAsync(
-        this KvClient client, KvBytes key, long amount, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes key, long amount, WriteOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.AddAsync(key.Encode(nameof(key)), amount, options, cancellation), cancellation);
 
     /// <summary>Adds to a counter, and returns the sum. If the sum would be below the min or above the max, it changes nothing, and returns null.</summary>
     /// <exception cref="KvException">As for <see cref="KvClient.AddAsync"/>.</exception>
     public static async ValueTask<long?> AddWithinAsync(
-        this KvClient client, KvBytes key, long amount, long? min = null, long? max = null, WriteOptions options = default,
+        this IKvClient client, KvBytes key, long amount, long? min = null, long? max = null, WriteOptions options = default,
         CancellationToken cancellation = default)
     {
         Require.NoCondition(options);
@@ -63,21 +63,22 @@ public static partial class KvClientExtensions
 
     /// <summary>Applies 1 to 1,000 operations atomically, and returns their results. The keys must share a partition: give them one {hash tag}.</summary>
     public static ValueTask<WriteResult[]> BatchAsync(
-        this KvClient client, IEnumerable<WriteOperation> operations, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, IEnumerable<WriteOperation> operations, WriteOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.BatchAsync(operations.ToArray(), options, perPartition: false, cancellation), cancellation);
 
     /// <inheritdoc cref="KvClient.OutcomeAsync"/>
-    public static ValueTask<WriteResult> OutcomeAsync(this KvClient client, IdempotencyId id, KvBytes key, CancellationToken cancellation = default) =>
+    public static ValueTask<WriteResult> OutcomeAsync(this IKvClient client, IdempotencyId id, KvBytes key, CancellationToken cancellation = default) =>
         Translate(client.OutcomeAsync(id, key.Encode(nameof(key)), cancellation), cancellation);
 
     /// <inheritdoc cref="KvClient.GetAsync"/>
-    public static ValueTask<ReadResult> GetAsync(this KvClient client, KvBytes key, ReadOptions options = default, CancellationToken cancellation = default) =>
+    public static ValueTask<ReadResult> GetAsync(
+        this IKvClient client, KvBytes key, ReadOptions options = default, CancellationToken cancellation = default) =>
         Translate(client.GetAsync(key.Encode(nameof(key)), options, cancellation), cancellation);
 
     /// <summary>Reads a value as text. Returns null if the key has no record.</summary>
     /// <exception cref="FormatException">The value is not UTF-8.</exception>
     public static async ValueTask<string?> GetStringAsync(
-        this KvClient client, KvBytes key, ReadOptions options = default, CancellationToken cancellation = default)
+        this IKvClient client, KvBytes key, ReadOptions options = default, CancellationToken cancellation = default)
     {
         var keyBytes = key.Encode(nameof(key));
         var read = await Translate(client.GetAsync(keyBytes, options, cancellation), cancellation).ConfigureAwait(false);
@@ -86,7 +87,7 @@ public static partial class KvClientExtensions
 
     /// <inheritdoc cref="KvClient.GetManyAsync"/>
     public static async ValueTask<ReadResult[]> GetManyAsync(
-        this KvClient client, IEnumerable<string> keys, ReadOptions options = default, CancellationToken cancellation = default)
+        this IKvClient client, IEnumerable<string> keys, ReadOptions options = default, CancellationToken cancellation = default)
     {
         ReadOnlyMemory<byte>[] encoded = [.. keys.Select(key => ((KvBytes)key).Encode(nameof(keys)))];
         var results = await Translate(client.GetManyAsync(encoded, options, cancellation), cancellation).ConfigureAwait(false);
@@ -95,12 +96,12 @@ public static partial class KvClientExtensions
     }
 
     /// <summary>Reads the records with a prefix, in key order. It fetches the next page when the caller has consumed one.</summary>
-    public static IAsyncEnumerable<ScanRecord> ScanRecordsAsync(this KvClient client, KvBytes prefix, CancellationToken cancellation = default) =>
+    public static IAsyncEnumerable<ScanRecord> ScanRecordsAsync(this IKvClient client, KvBytes prefix, CancellationToken cancellation = default) =>
         client.ScanRecordsAsync(new ScanRequest { Prefix = prefix.Encode(nameof(prefix)) }, cancellation);
 
     /// <summary>Reads the records of a range, in key order. The limits of the request apply to each page.</summary>
     public static async IAsyncEnumerable<ScanRecord> ScanRecordsAsync(
-        this KvClient client, ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation = default)
+        this IKvClient client, ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         var pages = ScanPages.ReadAsync(request, next => Translate(client.ScanPageAsync(next, default, cancellation), cancellation).AsTask());
         await foreach (var page in pages.ConfigureAwait(false))
@@ -109,15 +110,15 @@ public static partial class KvClientExtensions
 
     /// <inheritdoc cref="KvClient.WatchAsync"/>
     public static IAsyncEnumerable<WatchUpdate> WatchAsync(
-        this KvClient client, KvBytes prefix, WatchOptions? options = null, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes prefix, WatchOptions? options = null, CancellationToken cancellation = default) =>
         client.WatchAsync(prefix.Encode(nameof(prefix)), options, cancellation);
 
     /// <inheritdoc cref="KvClient.GrantAsync"/>
-    public static Task<KvLease> GrantAsync(this KvClient client, KvBytes name, TimeSpan ttl, CancellationToken cancellation = default) =>
+    public static Task<KvLease> GrantAsync(this IKvClient client, KvBytes name, TimeSpan ttl, CancellationToken cancellation = default) =>
         Translate(new ValueTask<KvLease>(client.GrantAsync(name.Encode(nameof(name)), ttl, cancellation)), cancellation).AsTask();
 
     /// <inheritdoc cref="KvClient.LockAsync"/>
-    public static Task<KvLock> LockAsync(this KvClient client, KvBytes key, LockOptions? options = null, CancellationToken cancellation = default) =>
+    public static Task<KvLock> LockAsync(this IKvClient client, KvBytes key, LockOptions? options = null, CancellationToken cancellation = default) =>
         Translate(new ValueTask<KvLock>(client.LockAsync(key.Encode(nameof(key)), options, cancellation)), cancellation).AsTask();
 
     /// <summary>
@@ -129,7 +130,7 @@ public static partial class KvClientExtensions
     /// <exception cref="KvException"><see cref="KvError.ConditionFailed"/> if other clients won every race until the timeout.</exception>
     /// <exception cref="FormatException">The value is not UTF-8.</exception>
     public static ValueTask<string> UpdateAsync(
-        this KvClient client, KvBytes key, Func<string?, string> update, WriteOptions options = default, CancellationToken cancellation = default)
+        this IKvClient client, KvBytes key, Func<string?, string> update, WriteOptions options = default, CancellationToken cancellation = default)
     {
         var keyBytes = key.Encode(nameof(key));
         return UpdateLoop.RunAsync(
@@ -137,9 +138,9 @@ public static partial class KvClientExtensions
             text => ((KvBytes)text).Encode(nameof(update)), options, cancellation);
     }
 
-    /// <summary>As <see cref="UpdateAsync"/>, for a value of any bytes.</summary>
+    /// <summary>As <see cref="UpdateAsync(IKvClient, KvBytes, Func{string, string}, WriteOptions, CancellationToken)"/>, for a value of any bytes.</summary>
     public static ValueTask<byte[]> UpdateBytesAsync(
-        this KvClient client, KvBytes key, Func<byte[]?, byte[]> update, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes key, Func<byte[]?, byte[]> update, WriteOptions options = default, CancellationToken cancellation = default) =>
         UpdateLoop.RunAsync(
             client, key.Encode(nameof(key)), read => update(read.Found ? read.Value.ToArray() : null), bytes => ((KvBytes)bytes).Encode(nameof(update)),
             options, cancellation);
@@ -147,24 +148,24 @@ public static partial class KvClientExtensions
     /// <summary>Stores a value as JSON.</summary>
     /// <param name="type">From a <see cref="JsonSerializerContext"/>, so that it works with trimming and Native AOT.</param>
     public static ValueTask<WriteResult> PutJsonAsync<T>(
-        this KvClient client, KvBytes key, T value, JsonTypeInfo<T> type, WriteOptions options = default, CancellationToken cancellation = default) =>
+        this IKvClient client, KvBytes key, T value, JsonTypeInfo<T> type, WriteOptions options = default, CancellationToken cancellation = default) =>
         client.PutAsync(key, JsonValues.Encode(value, type), options, cancellation);
 
     /// <summary>Reads a value as JSON. Returns the default of the type if the key has no record.</summary>
     /// <exception cref="System.Text.Json.JsonException">The value is not JSON of this type.</exception>
     public static async ValueTask<T?> GetJsonAsync<T>(
-        this KvClient client, KvBytes key, JsonTypeInfo<T> type, ReadOptions options = default, CancellationToken cancellation = default)
+        this IKvClient client, KvBytes key, JsonTypeInfo<T> type, ReadOptions options = default, CancellationToken cancellation = default)
     {
         var read = await client.GetAsync(key, options, cancellation).ConfigureAwait(false);
         return read.Found ? JsonValues.Decode(read.Value.Span, type, key) : default;
     }
 
-    /// <summary>As <see cref="UpdateAsync"/>, for a JSON value.</summary>
+    /// <summary>As <see cref="UpdateAsync(IKvClient, KvBytes, Func{string, string}, WriteOptions, CancellationToken)"/>, for a JSON value.</summary>
     /// <param name="initial">Gives the value that <paramref name="update"/> receives if the key has no record, or has JSON's null.</param>
     /// <exception cref="KvException"><see cref="KvError.NotFound"/> if <paramref name="initial"/> is needed and missing.</exception>
     /// <exception cref="System.Text.Json.JsonException">The value is not JSON of this type.</exception>
     public static ValueTask<T> UpdateJsonAsync<T>(
-        this KvClient client, KvBytes key, JsonTypeInfo<T> type, Func<T, T> update, Func<T>? initial = null, WriteOptions options = default,
+        this IKvClient client, KvBytes key, JsonTypeInfo<T> type, Func<T, T> update, Func<T>? initial = null, WriteOptions options = default,
         CancellationToken cancellation = default)
     {
         return UpdateLoop.RunAsync(

@@ -26,7 +26,9 @@ public sealed record KvClientOptions
     public int ConnectionsPerNode { get; init; } = 1;
 
     /// <summary>The timeout of requests that set none of their own, retries included. The servers enforce it too.</summary>
-    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan Timeout { get; init; } = DefaultTimeout;
+
+    internal static TimeSpan DefaultTimeout => TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The timeout of each step of a new connection: the TCP connect, the TLS handshake, and the reply to the Hello. The DNS lookup does not count.

@@ -9,7 +9,12 @@ namespace KvStore.Protocol.Client;
 /// </summary>
 public sealed class KvLease : IAsyncDisposable
 {
-    private readonly LeaseKeeper _keeper;
+    private readonly IHeldLease _keeper;
+
+    /// <summary>Creates a lease without a cluster, for a fake of <see cref="IKvClient"/>.</summary>
+    /// <param name="lost">Cancel it to make the holder lose the lease.</param>
+    public KvLease(KvBytes name, CancellationToken lost = default) =>
+        _keeper = new FakeLease(name.Encode(nameof(name)), lost);
 
     private KvLease(LeaseKeeper keeper) => _keeper = keeper;
 

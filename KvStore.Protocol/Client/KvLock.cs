@@ -31,7 +31,16 @@ public sealed record LockOptions
 /// </summary>
 public sealed class KvLock : IAsyncDisposable
 {
-    private readonly LeaseKeeper _keeper;
+    private readonly IHeldLease _keeper;
+
+    /// <summary>Creates a lock without a cluster, for a fake of <see cref="IKvClient"/>.</summary>
+    /// <param name="lost">Cancel it to make the holder lose the lock.</param>
+    public KvLock(KvBytes key, ulong fence = 1, CancellationToken lost = default)
+    {
+        Revision = new WireRevision(Term: 1, Index: 1, Ticks: fence, Node: 1);
+        Check = WriteOperation.Check(key, WriteCondition.IfRevision(Revision));
+        _keeper = new FakeLease(Check.Key, lost);
+    }
 
     internal KvLock(KvClient client, ReadOnlyMemory<byte> key, ulong lease, WireRevision revision, LeaseSchedule schedule)
     {

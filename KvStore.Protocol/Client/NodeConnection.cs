@@ -23,6 +23,7 @@ internal sealed class NodeConnection : IDisposable
     // Dialling takes at least two round trips. It may also have waited for a name server.
     private const int LongestGuessMs = 1000;
 
+    private readonly string _address;
     private readonly FrameConnection _connection;
     private readonly KvClientOptions _options;
     private readonly TickTimer _timer;
@@ -37,9 +38,11 @@ internal sealed class NodeConnection : IDisposable
     private volatile bool _saidGoodbye;
     private int _closed;
 
-    private NodeConnection(FrameConnection connection, KvClientOptions options, TickTimer timer, HelloAck ack, long dialMs, bool compresses)
+    private NodeConnection(
+        string address, FrameConnection connection, KvClientOptions options, TickTimer timer, HelloAck ack, long dialMs, bool compresses)
     {
         RoundTrip = new RoundTrip(Math.Min(dialMs / 2, LongestGuessMs));
+        _address = address;
         _connection = connection;
         _options = options;
         _timer = timer;
@@ -48,6 +51,7 @@ internal sealed class NodeConnection : IDisposable
         _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, Limits.PendingRequests));
         _compress = compresses && (ack.Features & Features.AcceptsLz4) != 0;
         _intervalMs = (long)options.PingInterval.TotalMilliseconds;
+        ClientMetrics.CountConnections(address, 1);
         connection.OnBroken = OnBroken;
     }
 
@@ -83,7 +87,7 @@ internal sealed class NodeConnection : IDisposable
             HasOwnThreads = options.HasOwnThreads,
         };
         var (connection, ack) = await Dialler.DialAsync(address, call, DnsCache.Shared, cancellation).ConfigureAwait(false);
-        var opened = new NodeConnection(connection, options, timer, ack, Deadline.NowMs - startMs, compresses);
+        var opened = new NodeConnection(address, connection, options, timer, ack, Deadline.NowMs - startMs, compresses);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;
     }
@@ -128,6 +132,7 @@ internal sealed class NodeConnection : IDisposable
     public void Close(string why)
     {
         if (Interlocked.Exchange(ref _closed, 1) != 0) return;
+        ClientMetrics.CountConnections(_address, -1);
         _connection.Outgoing.Dispose();
         foreach (var request in _pending.Close())
         {

@@ -13,30 +13,31 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
     /// <exception cref="KvException">The request failed; for a write with its outcome.</exception>
     public ValueTask<T> RunAsync<TBody, T>(
         TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
-        where TBody : struct, IRequestBody => RequestActivity.HasListeners
-        ? RunInActivityAsync(body, decode, target, deadline, trace, cancellation)
-        : RunAttemptsAsync(body, decode, target, deadline, trace, cancellation);
+        where TBody : struct, IRequestBody => RequestTelemetry.HasListeners
+        ? RunObservedAsync(body, decode, target, deadline, trace, cancellation)
+        : RunAttemptsAsync(body, decode, target, deadline, trace, telemetry: null, cancellation);
 
-    private async ValueTask<T> RunInActivityAsync<TBody, T>(
+    private async ValueTask<T> RunObservedAsync<TBody, T>(
         TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
-        using var activity = RequestActivity.Start(body);
-        if (activity is not null && trace.IsNone) trace = RequestActivity.ContextOf(activity);
+        using var telemetry = RequestTelemetry.Start(body);
+        if (telemetry is not null && trace.IsNone) trace = telemetry.Context;
         try
         {
-            return await RunAttemptsAsync(body, decode, target, deadline, trace, cancellation).ConfigureAwait(false);
+            return await RunAttemptsAsync(body, decode, target, deadline, trace, telemetry, cancellation).ConfigureAwait(false);
         }
-        catch (KvException failure) when (activity is not null)
+        catch (KvException failure) when (telemetry is not null)
         {
-            RequestActivity.Fail(activity, failure);
+            telemetry.Failure = failure;
             throw;
         }
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<T> RunAttemptsAsync<TBody, T>(
-        TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
+        TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace,
+        RequestTelemetry? telemetry, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
         var policy = new RetryPolicy(body.Type.HasEffect(), body.IsRepeatable);
@@ -45,6 +46,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         {
             if (cancellation.IsCancellationRequested) throw new KvException(KvError.Cancelled, "cancelled by the caller", policy.Outcome);
             var channel = router.Choose(target, policy.Attempts, avoid);
+            telemetry?.OnAttempt(channel, target.Partition, router.Table);
             var reply = channel?.Ready() is { } ready
                 ? await ready.SendAsync(body, decode, deadline, trace, cancellation).ConfigureAwait(false)
                 : await ConnectAndSendAsync(channel, body, decode, deadline, trace, router.AnyOpenConnection, cancellation).ConfigureAwait(false);

@@ -12,13 +12,14 @@ internal static class UpdateLoop
     private const int LongestPauseMs = 128;
 
     public static async ValueTask<T> RunAsync<T>(
-        KvClient client, ReadOnlyMemory<byte> key, Func<ReadResult, T> update, Func<T, ReadOnlyMemory<byte>> encode, WriteOptions options,
+        IKvClient client, ReadOnlyMemory<byte> key, Func<ReadResult, T> update, Func<T, ReadOnlyMemory<byte>> encode, WriteOptions options,
         CancellationToken cancellation)
     {
         Require.NoCondition(options);
         if (!options.RequestId.IsNone)
             throw new KvException(KvError.InvalidRequest, "each attempt of an update needs its own idempotency id: leave RequestId out", Outcome.NotApplied);
-        var deadline = client.DeadlineOf(options.Timeout);
+        var deadline = client is KvClient real ? real.DeadlineOf(options.Timeout)
+            : Deadline.After(options.Timeout == TimeSpan.Zero ? KvClientOptions.DefaultTimeout : options.Timeout);
         for (var pauseMs = FirstPauseMs; ; pauseMs = Math.Min(2 * pauseMs, LongestPauseMs))
         {
             // Each request has the whole timeout. A write with only the rest of it would too often end with an unknown outcome.
@@ -44,7 +45,7 @@ internal static class UpdateLoop
         }
     }
 
-    private static async ValueTask<ReadResult> ReadAsync(KvClient client, ReadOnlyMemory<byte> key, WriteOptions options, CancellationToken cancellation)
+    private static async ValueTask<ReadResult> ReadAsync(IKvClient client, ReadOnlyMemory<byte> key, WriteOptions options, CancellationToken cancellation)
     {
         try
         {

@@ -1,5 +1,7 @@
+using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
 
@@ -84,6 +86,14 @@ public sealed class WatchUpdate
 
     /// <summary>Why the watch is stale. Null if it is not.</summary>
     public string? StaleReason { get; init; }
+
+    /// <summary>Returns a first update with these records, for a fake of <see cref="IKvClient"/>.</summary>
+    public static WatchUpdate Of(params IEnumerable<ScanRecord> records)
+    {
+        var copy = records.ToImmutableSortedDictionary(record => record.Key, record => record, KeyComparer.Instance);
+        var puts = copy.Values.Select(put => new WatchEvent { Key = put.Key, Record = put, Revision = put.Revision });
+        return new WatchUpdate { Events = [.. puts], Records = copy };
+    }
 
     /// <summary>Returns one of the <see cref="Records"/>, or null if the key has none.</summary>
     public ScanRecord? Find(KvBytes key) => Records.TryGetValue(key.Encode(nameof(key)), out var record) ? record : null;

@@ -15,6 +15,12 @@ internal static partial class ClientLog
     [LoggerMessage(3, LogLevel.Warning, "A cache entry was read, but its sliding expiry was not extended: {Reason}")]
     public static partial void NotExtended(this ILogger logger, string reason);
 
+    [LoggerMessage(4, LogLevel.Information, "This instance holds the lock {Key}, with the fencing token {Fence}")]
+    public static partial void Leading(this ILogger logger, string key, ulong fence);
+
+    [LoggerMessage(5, LogLevel.Warning, "This instance has stopped leading, and waits for {Key} again: {Reason}")]
+    public static partial void NoLongerLeading(this ILogger logger, string key, string reason);
+
     [LoggerMessage(1, LogLevel.Information, "Connected to kvd at {Address}")]
     private static partial void Connected(ILogger logger, string address);
 

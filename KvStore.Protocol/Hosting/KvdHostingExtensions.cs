@@ -18,12 +18,15 @@ public static class KvdHostingExtensions
 {
     private const string Name = "kvd";
 
-    /// <summary>Registers one <see cref="KvClient"/>, which connects lazily and logs its connections. A later call replaces an earlier one.</summary>
+    /// <summary>
+    /// Registers one <see cref="KvClient"/>, also as <see cref="IKvClient"/>. It connects lazily and logs its connections.
+    /// A later call replaces an earlier one.
+    /// </summary>
     /// <param name="connection">As for <see cref="KvClientOptions.Parse"/>.</param>
     /// <param name="configure">Returns changed options.</param>
     public static IServiceCollection AddKvd(
         this IServiceCollection services, string? connection = null, Func<KvClientOptions, KvClientOptions>? configure = null) =>
-        services.Replace(ServiceDescriptor.Singleton(provider => CreateClient(provider, connection, configure)));
+        WithClient(services).Replace(ServiceDescriptor.Singleton(provider => CreateClient(provider, connection, configure)));
 
     /// <summary>Registers an <see cref="IDistributedCache"/> with absolute and sliding expiry, and a client if there is none.</summary>
     /// <param name="prefix">Begins the key of each entry. Keep other records out of it.</param>
@@ -83,6 +86,7 @@ public static class KvdHostingExtensions
     private static IServiceCollection WithClient(IServiceCollection services)
     {
         services.TryAddSingleton(provider => CreateClient(provider, null, null));
+        services.TryAddSingleton<IKvClient>(provider => provider.GetRequiredService<KvClient>());
         return services;
     }
 

@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Leasing;
 
 /// <summary>Renews a lease by its <see cref="LeaseSchedule"/>, and tells when it is lost. Any thread.</summary>
-internal sealed class LeaseKeeper : IAsyncDisposable
+internal sealed class LeaseKeeper : IHeldLease
 {
     /// <summary>Timers do not count the time of a suspend, so the keeper looks at the clock this often.</summary>
     private const long LongestSleepMs = 1_000;

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -9,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-/// <summary>Lazy connections, cancellation, update loops and spans, against stub nodes that fail on purpose.</summary>
+/// <summary>Lazy connections, cancellation, update loops, spans and metrics, against stub nodes that fail on purpose.</summary>
 public sealed class ApplicationClientTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
@@ -95,10 +96,11 @@ public sealed class ApplicationClientTests
         (failure.Code, failure.Outcome, calls > 1).ShouldBe((code, outcome, repeats));
     }
 
-    [Test]
-    public async Task A_request_has_a_span_with_its_error_and_without_its_key()
+    [TestCase(KvError.DiskFull, ActivityStatusCode.Error)]
+    [TestCase(KvError.ConditionFailed, ActivityStatusCode.Unset)]
+    public async Task A_request_has_a_span_with_its_error_and_without_its_key(KvError code, ActivityStatusCode status)
     {
-        await using var node = Node(request => request.Refuse(KvError.DiskFull, retryable: false));
+        await using var node = Node(request => request.Refuse(code, retryable: false));
         using var parent = new Activity("test").Start();
         var spans = new ConcurrentQueue<Activity>();
         using var listener = new ActivityListener
@@ -112,10 +114,54 @@ public sealed class ApplicationClientTests
         await ClientOutcomeTests.Failure(client.PutAsync("secret", "secret"));
 
         var span = spans.Single(span => span.ParentId == parent.Id);
-        (span.DisplayName, span.Status).ShouldBe(("kvd write", ActivityStatusCode.Error));
-        span.Tags.Select(tag => $"{tag.Key}={tag.Value}")
-            .ShouldBe(["db.system.name=kvd", "db.operation.name=write", "error.type=disk_full", "kvd.outcome=not_applied"]);
-        $"{RequestActivity.ContextOf(span).TraceId:x32}".ShouldBe(parent.TraceId.ToHexString());
+        (span.DisplayName, span.Status).ShouldBe(("kvd write", status));
+        span.TagObjects.Select(tag => $"{tag.Key}={tag.Value}").ShouldBe(
+        [
+            "kvd.node=n1", $"kvd.partition={KeyPartition.Of("secret"u8, 16)}", "db.system.name=kvd",
+            "db.operation.name=write", "server.address=127.0.0.1", $"server.port={node.Address.Split(':')[1]}",
+            $"db.response.status_code={code.Name()}",
+            .. status == ActivityStatusCode.Error ? ["error.type=disk_full"] : Array.Empty<string>(),
+            "kvd.outcome=not_applied",
+        ]);
+        $"{TraceContext.Of(span.Context).TraceId:x32}".ShouldBe(parent.TraceId.ToHexString());
+    }
+
+    [Test]
+    public async Task The_meter_has_durations_retries_and_the_connections_from_before_its_listener()
+    {
+        var attempts = 0;
+        await using var node = Node(request =>
+        {
+            if (++attempts < 3) request.Refuse(KvError.Overloaded);
+            else request.Applied(1);
+        });
+        await using var client = await KvClient.ConnectAsync(
+            KvClientOptions.Parse(node.Address) with { ConnectionsPerNode = 1, Timeout = s_patience });
+        var measured = new ConcurrentDictionary<string, double>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Name == KvClient.MeterName) listener.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<double>((instrument, value, tags, _) => Note(instrument, value, tags));
+        listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) => Note(instrument, value, tags));
+        listener.SetMeasurementEventCallback<int>((instrument, value, tags, _) => Note(instrument, value, tags));
+        listener.Start();
+
+        await client.PutAsync("k", "v");
+        listener.RecordObservableInstruments();
+        measured["db.client.operation.duration"].ShouldBeInRange(1e-6, s_patience.TotalSeconds);
+        (measured["kvd.client.retries"], measured["db.client.connection.count"]).ShouldBe((2, 1));
+        await client.DisposeAsync();
+        listener.RecordObservableInstruments();
+        measured["db.client.connection.count"].ShouldBe(0);
+
+        // The clients of other tests have other nodes.
+        void Note(Instrument instrument, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
+        {
+            if (tags.ToArray().Any(tag => $"{tag.Value}".Split(':')[^1] == node.Address.Split(':')[1]))
+                measured[instrument.Name] = value;
+        }
     }
 
     private static StubNode Node(Action<StubRequest> handler, string? path = null)
