@@ -29,7 +29,7 @@ usage: ./build.sh VERB [arguments]
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
-  lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
+  lint                check the shell scripts and the Python and Node clients, and build the benchmarks with analyzers
   package [--client]  a .deb and an rpm in out, and the client's NuGet packages in out/nuget; with --client, only those
   image               out/kvd-VERSION-ARCHITECTURE.oci.tar: a container image from this machine's libraries, for podman and Docker
   release             out/release: packages and archives for x86-64 and arm64, NuGet packages and a list of components, built twice and compared
@@ -403,7 +403,17 @@ format() {
   esac
 }
 
-# Checks every file that has a sh or bash shebang, and the one project that 'test' does not build.
+lint_clients() {
+  need mypy --no-install-recommends mypy
+  need flake8 --no-install-recommends flake8
+  need tsc --no-install-recommends node-typescript
+  mypy --strict --cache-dir /dev/null packaging/clients/kvd.py
+  flake8 --max-line-length 120 packaging/clients/kvd.py
+  tsc --project packaging/clients
+  say "mypy, flake8 and tsc passed the clients"
+}
+
+# Checks every file that has a sh or bash shebang, the Python and Node clients, and the one project that 'test' does not build.
 lint() {
   need shellcheck shellcheck
   local file scripts=()
@@ -412,6 +422,7 @@ lint() {
   done < <(find . \( -name .git -o -name out -o -name bin -o -name obj \) -prune -o -type f ! -name '*.cs' -print0)
   shellcheck "${scripts[@]}"
   say "shellcheck passed ${#scripts[@]} scripts"
+  lint_clients
   need_sdk
   dotnet build KvStore.Bench -c Release -nologo -v quiet
 }

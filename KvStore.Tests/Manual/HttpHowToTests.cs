@@ -63,10 +63,13 @@ internal sealed class HttpHowToTests
     public void An_example_writes_reads_scans_and_sees_a_change(string tool, string file, string command, string replaced)
     {
         Require(tool);
+        Run($"cp '{SourceFiles.Root}'/packaging/clients/kvd.* .");
+        var page = tool == "curl" ? _page : new HowTo("use-python-and-node.md");
         foreach (var via in Enum.GetValues<Via>())
         {
             Connect(via);
-            File.WriteAllText(Path.Combine(_directory, file), Localized(_page[file]));
+            Operate("delete", "shop/news");
+            File.WriteAllText(Path.Combine(_directory, file), Localized(page[file]));
             Run(command, onScan: () =>
             {
                 Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe(replaced);

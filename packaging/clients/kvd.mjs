@@ -1,0 +1,392 @@
+// A client of kvd's HTTP API, for Node 18 or later. Copy this file into your project.
+// The guide is docs/how-to/use-python-and-node.md. MIT licence.
+
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+
+/** After these statuses, another node or a later attempt may succeed. 0 stands for no response. */
+const TRANSIENT = [0, 429, 502, 503, 504];
+/** The outcomes that the cluster stores under an idempotency key. They hold for all attempts. */
+const VERDICTS = ["condition_failed", "not_a_number", "lease_gone"];
+/** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
+const POLL_MS = 10_000;
+
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/**
+ * @typedef {string | Uint8Array} Value
+ * @typedef {Record<string, string | number | null | undefined>} Query
+ * @typedef {{status: number, headers: Headers, body: Uint8Array}} Reply
+ * @typedef {{headers?: Record<string, string>, body?: Value, waitMs?: number, timeoutMs?: number,
+ *   signal?: AbortSignal}} RequestOptions
+ */
+
+/** A failed request. For a write, `outcome` is "not_applied", or "unknown" if it may have taken effect. */
+export class KvdError extends Error {
+  /**
+   * @param {string} code @param {string} message @param {number} status
+   * @param {"not_applied" | "unknown" | null} outcome
+   */
+  constructor(code, message, status = 0, outcome = null) {
+    super(`${code}: ${message}`);
+    this.name = "KvdError";
+    this.code = code;
+    this.status = status;
+    this.outcome = outcome;
+  }
+}
+
+export class KvdRecord {
+  /** @param {string} key @param {Uint8Array} value @param {string} revision */
+  constructor(key, value, revision) {
+    this.key = key;
+    this.value = value;
+    this.revision = revision;
+  }
+
+  get text() {
+    return utf8.decode(this.value);
+  }
+}
+
+/**
+ * Create one and share it. Writes are strong and apply at most once. Reads use a quorum.
+ * A request tries the nodes in turn for `timeoutMs`, each for a third of that.
+ */
+export class Client {
+  #urls;
+  #headers;
+  #timeoutMs;
+  #node = 0;
+
+  /** @param {string[]} urls @param {{token?: string, timeoutMs?: number}} options */
+  constructor(urls, { token, timeoutMs = 15_000 } = {}) {
+    if (!Array.isArray(urls) || urls.length === 0 || !urls.every(url => /^https?:\/\//.test(url))) {
+      throw new TypeError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]');
+    }
+    this.#urls = urls.map(url => url.replace(/\/$/, ""));
+    this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : undefined;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * Returns null if the key has no record.
+   * @param {string} key
+   */
+  async get(key) {
+    const reply = await this.#request("GET", "keys/", { key, read: "quorum" });
+    return reply.status === 404 ? null : new KvdRecord(key, reply.body, revisionOf(reply));
+  }
+
+  /**
+   * Returns the new revision.
+   * @param {string} key @param {Value} value @param {{ttlMs?: number}} options
+   */
+  async put(key, value, { ttlMs } = {}) {
+    return revisionOf(await this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, value));
+  }
+
+  /**
+   * Puts the value only if the record has this revision. Null requires that the key has no record.
+   * @param {string} key @param {string | null | undefined} revision @param {Value} value
+   * @param {{ttlMs?: number}} options
+   */
+  async compareAndSet(key, revision, value, { ttlMs } = {}) {
+    /** @type {Record<string, string>} */
+    const condition = revision ? { "If-Match": `"${revision}"` } : { "If-None-Match": "*" };
+    const write = this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, value, condition);
+    return await unlessConditionFails(write) !== null;
+  }
+
+  /**
+   * Returns whether the key had a record.
+   * @param {string} key @returns {Promise<boolean>}
+   */
+  async delete(key) {
+    return documentsOf(await this.#write("DELETE", "keys/", { key }))[0].existed;
+  }
+
+  /**
+   * Returns the counter's new value, which is exact up to 2^53. If that would be out of bounds, it changes nothing and
+   * returns null.
+   * @param {string} key @param {number} by @param {{min?: number, max?: number, ttlMs?: number}} options
+   */
+  async add(key, by = 1, { min, max, ttlMs } = {}) {
+    const reply = await unlessConditionFails(this.#write("POST", "add/", { key, by, min, max, ttl: duration(ttlMs) }));
+    return reply && Number(documentsOf(reply)[0].sum);
+  }
+
+  /**
+   * Applies operations such as {op: "put", key: "{tag}k", value: "v"} atomically.
+   * Returns false, and changes nothing, if a condition or a bound fails.
+   * @param {Record<string, unknown>[]} operations
+   */
+  async batch(operations) {
+    return await unlessConditionFails(this.#write("POST", "batch", {}, JSON.stringify(operations))) !== null;
+  }
+
+  /**
+   * Yields the records with a prefix, in key order.
+   * @param {string} prefix @param {{signal?: AbortSignal}} options
+   */
+  async *scan(prefix, { signal } = {}) {
+    /** @type {string | null} */
+    let cursor = null;
+    do {
+      /** @type {Reply} */
+      const reply = await this.#request("GET", "keys", { prefix, read: "quorum", cursor }, { signal });
+      yield* recordsOf(reply);
+      cursor = reply.headers.get("Kvd-Cursor");
+    } while (cursor !== null);
+  }
+
+  /**
+   * Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage.
+   * @param {string} prefix @param {{signal?: AbortSignal}} options
+   * @returns {AsyncGenerator<Map<string, KvdRecord>>}
+   */
+  async *watch(prefix, { signal } = {}) {
+    let last = null;
+    /** @type {Record<string, string>} */
+    let headers = {};
+    for (;;) {
+      const records = new Map();
+      let reply;
+      try {
+        reply = await this.#request("GET", "keys", { prefix, limit: 10_000 }, { headers, waitMs: POLL_MS, signal });
+        if (reply.status === 304) continue;
+        const all = reply.headers.has("Kvd-Cursor") ? this.scan(prefix, { signal }) : recordsOf(reply);
+        for await (const record of all) records.set(record.key, record);
+      } catch (error) {
+        if (last === null || !hasStatus(error, TRANSIENT)) throw error;
+        continue;
+      }
+      // A node can wait for only one page. So a larger prefix is polled.
+      const isLarge = reply.headers.has("Kvd-Cursor");
+      headers = isLarge ? {} : { "If-None-Match": reply.headers.get("ETag") ?? "" };
+      const state = JSON.stringify([...records.values()].map(record => [record.key, record.revision]));
+      if (state !== last) yield records;
+      last = state;
+      if (isLarge) await sleep(1000, signal);
+    }
+  }
+
+  /**
+   * Acquires a lock, runs the work, releases the lock, and returns the work's result.
+   * Throws "condition_failed" if the lock is still held after `waitMs`.
+   *
+   * Stop working when `lost` is aborted. A paused process runs on before it notices. So put `check` into each batch,
+   * and pass `fence` to other systems.
+   * @template T
+   * @param {string} key
+   * @param {(held: {lost: AbortSignal, fence: bigint, check: Record<string, unknown>}) => T | Promise<T>} work
+   * @param {{ttlMs?: number, waitMs?: number, signal?: AbortSignal}} options The signal ends the wait.
+   */
+  async lock(key, work, { ttlMs = 15_000, waitMs = Infinity, signal } = {}) {
+    const until = performance.now() + waitMs;
+    let held;
+    while (!held) {
+      const pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()));
+      held = await this.#acquire(key, ttlMs, pollMs, signal).catch(error => {
+        if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
+      });
+    }
+    try {
+      return await work(held.lock);
+    } finally {
+      await held.release();
+    }
+  }
+
+  /** @param {string} key @param {number} ttlMs @param {number} waitMs @param {AbortSignal} [signal] */
+  async #acquire(key, ttlMs, waitMs, signal) {
+    // After a lost response, the lock of that attempt blocks the next until its time to live ends.
+    const options = { body: hostname(), waitMs, signal };
+    const reply = await this.#request("POST", "locks/", { key, ttl: duration(ttlMs) }, options);
+    const [{ lease, fence }] = documentsOf(reply);
+    const lost = new AbortController();
+    const release = async () => {
+      lost.abort();
+      // If the cluster does not answer, the lock expires.
+      await this.#request("DELETE", "locks/", { key, lease }).catch(() => {});
+    };
+    await this.#keep({ key, lease }, ttlMs, lost).catch(async error => {
+      await release();
+      throw error;
+    });
+    const check = { op: "check", key, if_version: revisionOf(reply) };
+    return { lock: { lost: lost.signal, fence: BigInt(fence), check }, release };
+  }
+
+  /**
+   * Renews a lock once, and then in the background until it is lost.
+   * @param {Query} lease @param {number} ttlMs @param {AbortController} lost
+   */
+  async #keep(lease, ttlMs, lost) {
+    /** @type {ReturnType<typeof setTimeout> | undefined} */
+    let expiry;
+    lost.signal.addEventListener("abort", () => clearTimeout(expiry));
+    const renew = async () => {
+      // The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
+      const stopAt = performance.now() + ttlMs * 2 / 3;
+      await this.#request("PUT", "locks/", lease, { timeoutMs: ttlMs * 2 / 5, signal: lost.signal });
+      clearTimeout(expiry);
+      if (!lost.signal.aborted) expiry = setTimeout(() => lost.abort(), stopAt - performance.now());
+    };
+    // The request for the lock may have waited, so only a renewal tells from when the time to live counts.
+    await renew();
+    void (async () => {
+      while (await sleep(ttlMs / 5, lost.signal)) {
+        await renew().catch(error => hasStatus(error, TRANSIENT) || lost.abort(error));
+      }
+    })();
+  }
+
+  /**
+   * @param {string} method @param {string} path @param {Query} query @param {Value} [body]
+   * @param {Record<string, string>} [headers]
+   */
+  #write(method, path, query, body, headers) {
+    return this.#request(method, path, query, { body, headers: { ...headers, "Idempotency-Key": randomUUID() } });
+  }
+
+  /**
+   * Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over.
+   * @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options
+   */
+  async #request(method, path, query, { headers, body, waitMs, timeoutMs = this.#timeoutMs, signal } = {}) {
+    const waitUntil = performance.now() + (waitMs ?? 0);
+    const limitMs = Math.min(timeoutMs / 3, 60_000);
+    const init = { method, body, headers: new Headers({ ...this.#headers, ...headers }) };
+    let isUnknown = false;
+    for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
+      const node = this.#node;
+      const waitLeftMs = Math.max(0, waitUntil - performance.now());
+      const timing = { timeout: duration(limitMs), wait: waitMs === undefined ? null : duration(waitLeftMs) };
+      const url = `${this.#urls[node]}/v1/${path}?${encode({ ...query, ...timing })}`;
+      try {
+        // The node answers by its own timeout. The margin lets that answer arrive.
+        return await attempt(url, init, waitLeftMs + limitMs * 1.25, signal);
+      } catch (error) {
+        if (!(error instanceof KvdError)) throw error;
+        isUnknown ||= error.outcome === "unknown";
+        const isTransient = TRANSIENT.includes(error.status);
+        if (isTransient) this.#node = (node + 1) % this.#urls.length;
+        if (!isTransient || performance.now() + pauseMs >= waitUntil + timeoutMs) {
+          const outcome = isUnknown && !VERDICTS.includes(error.code) ? "unknown" : "not_applied";
+          error.outcome = method === "GET" ? null : outcome;
+          throw error;
+        }
+      }
+      await sleep(pauseMs * (1 + Math.random()) / 2, signal);
+    }
+  }
+}
+
+/**
+ * @param {string} url @param {RequestInit} init @param {number} limitMs @param {AbortSignal} [signal]
+ * @returns {Promise<Reply>}
+ */
+async function attempt(url, init, limitMs, signal) {
+  signal?.throwIfAborted();
+  const stop = new AbortController();
+  const abort = () => stop.abort();
+  const timer = setTimeout(abort, limitMs);
+  signal?.addEventListener("abort", abort);
+  let reply;
+  try {
+    const response = await fetch(url, { ...init, signal: stop.signal, redirect: "manual" });
+    reply = { status: response.status, headers: response.headers, body: new Uint8Array(await response.arrayBuffer()) };
+  } catch (error) {
+    signal?.throwIfAborted();
+    const cause = /** @type {{cause?: {syscall?: string, code?: string}}} */ (error).cause;
+    const message = `${new URL(url).host}: ${cause ?? error}`;
+    const isUnsent = cause?.code === "ECONNREFUSED" || ["connect", "getaddrinfo"].includes(cause?.syscall ?? "");
+    throw isUnsent ? new KvdError("unreachable", message) : new KvdError("connection_lost", message, 0, "unknown");
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", abort);
+  }
+  if ([200, 304].includes(reply.status) || (reply.status === 404 && reply.headers.has("ETag"))) return reply;
+  throw errorOf(reply);
+}
+
+/** @param {Reply} reply */
+function errorOf(reply) {
+  try {
+    const [failure] = documentsOf(reply);
+    if (failure.schema === "kvd.error/1") {
+      return new KvdError(failure.error, failure.message, reply.status, failure.outcome);
+    }
+  } catch {
+    // The body is not JSON.
+  }
+  // A proxy has answered, perhaps after it passed the request on.
+  return new KvdError("http_error", `status ${reply.status}`, reply.status, reply.status >= 500 ? "unknown" : null);
+}
+
+/** @param {unknown} error @param {number[]} statuses */
+function hasStatus(error, statuses) {
+  return error instanceof KvdError && statuses.includes(error.status);
+}
+
+/** @param {Promise<Reply>} write */
+async function unlessConditionFails(write) {
+  try {
+    return await write;
+  } catch (error) {
+    if (error instanceof KvdError && error.code === "condition_failed") return null;
+    throw error;
+  }
+}
+
+/** @param {Reply} reply */
+function documentsOf(reply) {
+  return utf8.decode(reply.body).split("\n").filter(Boolean).map(line => JSON.parse(line));
+}
+
+/** @param {Reply} reply */
+function recordsOf(reply) {
+  return documentsOf(reply).map(line => new KvdRecord(utf8.decode(bytes(line.key)), bytes(line.value), line.revision));
+}
+
+/**
+ * A compressing proxy may have added W/ before the quotes.
+ * @param {Reply} reply
+ */
+function revisionOf(reply) {
+  return (reply.headers.get("ETag") ?? "").split('"')[1];
+}
+
+/** @param {{utf8: string} | {base64: string}} field */
+function bytes(field) {
+  if ("utf8" in field) return new TextEncoder().encode(field.utf8);
+  return Uint8Array.from(atob(field.base64), character => character.charCodeAt(0));
+}
+
+/** @param {Query} query */
+function encode(query) {
+  const given = Object.entries(query).filter(([, value]) => value !== null && value !== undefined);
+  return given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
+}
+
+/** @param {number} [ms] */
+function duration(ms) {
+  return ms === undefined ? null : `${Math.ceil(ms)}ms`;
+}
+
+/**
+ * Resolves to false if the signal has ended the sleep.
+ * @param {number} ms @param {AbortSignal} [signal]
+ */
+function sleep(ms, signal) {
+  return new Promise(resolve => {
+    const wake = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", wake);
+      resolve(!signal?.aborted);
+    };
+    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
+    signal?.addEventListener("abort", wake);
+  });
+}
