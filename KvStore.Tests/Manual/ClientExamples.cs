@@ -76,6 +76,12 @@ internal sealed class ClientExamples(TextWriter output)
 
         await using var held = await kv.LockAsync("shop/{report}/lock", new() { Wait = TimeSpan.FromSeconds(30) });
         await kv.BatchAsync([held.Check, WriteOperation.Add("shop/{report}/runs", 1)], cancellation: held.Lost);
+
+        foreach (var member in (await kv.Admin.TopologyAsync()).Members)
+        {
+            var status = await kv.Admin.StatusAsync(member.Address);
+            Console.WriteLine($"{status.Name} is {status.State}");    // n1 is Up
+        }
     }
 }
 

@@ -14,8 +14,11 @@ internal static class Examples
     /// <summary>The guide's ASP.NET service.</summary>
     public static string Service => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[0];
 
+    /// <summary>The guide's store for Data Protection keys.</summary>
+    public static string KeyRing => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[1];
+
     /// <summary>The guide's test fixture.</summary>
-    public static string Fixture => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[1];
+    public static string Fixture => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[^1];
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(SourceFiles.Root, path));
 

@@ -28,8 +28,19 @@ public sealed partial class ManualTests
     }
 
     [Test]
-    public void The_fixture_of_the_guide_is_a_compiled_file() =>
-        Lines(Fixture).ShouldBe(Lines(Read("KvStore.Tests/Manual/KvdFixture.cs")).Where(line => !line.StartsWith("namespace ", StringComparison.Ordinal)));
+    public void The_fixture_of_the_guide_is_a_compiled_file() => Lines(Fixture).ShouldBe(LinesOf("KvdFixture.cs"));
+
+    [Test]
+    public void The_key_ring_of_the_guide_is_a_compiled_file() => Lines(KeyRing).ShouldBe(LinesOf("KvdKeyRing.cs"));
+
+    [Test]
+    public void The_patterns_are_parts_of_a_compiled_file()
+    {
+        var source = string.Join('\n', LinesOf("Patterns.cs"));
+        var blocks = BlocksOf(Read("docs/how-to/patterns.md"), "csharp");
+        blocks.Length.ShouldBe(6);
+        foreach (var block in blocks) source.ShouldContain(string.Join('\n', Lines(block)), Case.Sensitive);
+    }
 
     [Test]
     public void Cited_pages_exist()
@@ -53,6 +64,9 @@ public sealed partial class ManualTests
         cited.ShouldNotBeEmpty();
         cited.Union(released).Where(heading => !index.Contains($"## {heading}")).ShouldBeEmpty();
     }
+
+    private static IEnumerable<string> LinesOf(string file) =>
+        Lines(Read($"KvStore.Tests/Manual/{file}")).Where(line => !line.StartsWith("namespace ", StringComparison.Ordinal));
 
     private static List<string> Cited(Regex citation) =>
         [.. Shipped.SelectMany(text => citation.Matches(text)).Select(match => match.Groups["name"].Value).Distinct()];
