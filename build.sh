@@ -407,7 +407,7 @@ lint_clients() {
   need mypy --no-install-recommends mypy
   need flake8 --no-install-recommends flake8
   need tsc --no-install-recommends node-typescript
-  mypy --strict --cache-dir /dev/null packaging/clients/kvd.py
+  mypy --strict --python-version 3.9 --cache-dir /dev/null packaging/clients/kvd.py
   flake8 --max-line-length 120 packaging/clients/kvd.py
   tsc --project packaging/clients
   say "mypy, flake8 and tsc passed the clients"

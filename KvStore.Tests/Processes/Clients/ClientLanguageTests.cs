@@ -44,10 +44,11 @@ internal sealed class ClientLanguageTests
         (await kv.GetStringAsync(Key)).ShouldBe("100");
 
         Task<long?>[] orders = [];
-        await FailOverAsync(
-            primary, () => orders = [.. Enumerable.Range(0, 160).Select(_ => kv.AddWithinAsync(Key, -1, min: 0).AsTask())]);
+        await FailOverAsync(primary, () => orders = [.. Enumerable.Range(0, 160).Select(_ => OrderAsync())]);
 
         ShouldHaveSoldEachOnce(Key, (await Task.WhenAll(orders)).OfType<long>());
+
+        Task<long?> OrderAsync() => kv.AddWithinAsync(Key, -1, min: 0).AsTask();
     }
 
     [Test]
@@ -59,7 +60,8 @@ internal sealed class ClientLanguageTests
 
         await FailOverAsync(primary, () => program.Type("\n"));
 
-        ShouldHaveSoldEachOnce(key, OutputOf(program).Split('\n')[1].Split(' ').Select(long.Parse));
+        var left = OutputOf(program).Split('\n')[1].Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        ShouldHaveSoldEachOnce(key, left.Select(long.Parse));
     }
 
     [Test]

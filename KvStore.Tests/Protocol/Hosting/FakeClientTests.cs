@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Threading.Channels;
 using KvStore.Protocol.Client;
@@ -22,8 +23,8 @@ internal sealed class FakeClientTests
         var update = WatchUpdate.Of(new ScanRecord("k"u8.ToArray(), "7"u8.ToArray(), default, null));
         var kv = Fake.Of(method => method switch
         {
-            nameof(IKvClient.GetAsync) => ValueTask.FromResult(read),
-            nameof(IKvClient.BatchAsync) => ValueTask.FromResult(new[] { written }),
+            nameof(IKvClient.GetAsync) => new ValueTask<ReadResult>(read),
+            nameof(IKvClient.BatchAsync) => new ValueTask<WriteResult[]>([written]),
             nameof(IKvClient.WatchAsync) => new[] { update }.ToAsyncEnumerable(),
             nameof(IKvClient.GrantAsync) => Task.FromResult(new KvLease("k")),
             _ => throw new KvException(KvError.ConditionFailed, "taken", Outcome.NotApplied),
@@ -92,7 +93,7 @@ internal sealed class FakeClientTests
     }
 
     /// <summary>Stands for a mocking library. It answers each call by the name of its method.</summary>
-    [System.Diagnostics.CodeAnalysis.SuppressMessage("Performance", "CA1852", Justification = "The proxy derives from it.")]
+    [SuppressMessage("Performance", "CA1852", Justification = "The proxy derives from it.")]
     internal class Fake : DispatchProxy
     {
         private Func<string, object> _answer = null!;
