@@ -138,7 +138,8 @@ internal sealed unsafe class ReadContext
         end.CopyTo(bound[StorageKey.PrefixBytes..]);
         includeOverlay &= view.Detached is not null || _overlayThrough > _state.Index;
         nowMs = nowMs is { } now ? Math.Max(now, _state.TimeMs) : null;
-        if (nowMs is null || !_store.DeadRanges.Cover(start, end, _state.Index, nowMs.Value)) CollectApplied(first, bound);
+        if (nowMs is not null && _store.DeadRanges.Cover(start, end, _state.Index, nowMs.Value)) _applied.Clear();
+        else CollectApplied(first, bound);
         if (_applied.Count == 0 && !includeOverlay) return s_empty;
 
         RecordCursor[] stored = [.. _applied];
