@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
 /// <summary>The caller has cancelled a request. A write that was already sent may still take effect: see <see cref="Outcome"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KvCancelledException : OperationCanceledException
 {
     internal KvCancelledException(KvException failure, CancellationToken cancellation)

@@ -43,7 +43,7 @@ public sealed class ClientApiTests
     }
 
     [Test]
-    public void An_editor_offers_few_types() => typeof(KvClient).Assembly.GetExportedTypes().Count(PublicApi.IsVisible).ShouldBeLessThanOrEqualTo(32);
+    public void An_editor_offers_few_types() => typeof(KvClient).Assembly.GetExportedTypes().Count(PublicApi.IsVisible).ShouldBeLessThanOrEqualTo(33);
 
     [Test]
     public void No_visible_member_needs_a_hidden_type()
