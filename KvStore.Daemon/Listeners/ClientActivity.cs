@@ -26,7 +26,7 @@ internal sealed class ClientActivity(IClock clock)
     /// <summary>Notes a request of the binary protocol, which may be malformed.</summary>
     public void OnRequest(Author client, FrameType type, ReadOnlySpan<byte> body)
     {
-        Interlocked.Increment(ref CountsOf(client).Requests);
+        CountsOf(client).CountRequest();
         if (Sampler.Draw() is not (> 0 and var weight)) return;
         try
         {
@@ -40,7 +40,7 @@ internal sealed class ClientActivity(IClock clock)
 
     public void OnEtcdCall(Author client, EtcdValidation call)
     {
-        Interlocked.Increment(ref CountsOf(client).Requests);
+        CountsOf(client).CountRequest();
         if (Sampler.Draw() is not (> 0 and var weight)) return;
 
         // A transaction names its key in the comparison, and again in each branch.
@@ -68,7 +68,7 @@ internal sealed class ClientActivity(IClock clock)
     private void CountError(Author? client)
     {
         if (client is null) return;
-        Interlocked.Increment(ref CountsOf(client).Errors);
+        CountsOf(client).CountError();
         if (Sampler.Draw() is > 0 and var weight) Sampler.AddError(weight, client);
     }
 

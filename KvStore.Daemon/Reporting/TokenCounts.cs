@@ -1,11 +1,19 @@
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>The requests and errors of one token.</summary>
+/// <summary>The requests and errors of one token. Any thread.</summary>
 /// <param name="label">The name of a token. Other callers have a word in parentheses.</param>
 internal sealed class TokenCounts(string label)
 {
-    internal long Requests;
-    internal long Errors;
+    private long _requests;
+    private long _errors;
 
     public string Label => label;
+
+    public long Requests => Volatile.Read(ref _requests);
+
+    public long Errors => Volatile.Read(ref _errors);
+
+    public void CountRequest() => Interlocked.Increment(ref _requests);
+
+    public void CountError() => Interlocked.Increment(ref _errors);
 }
