@@ -15,7 +15,6 @@ internal sealed class ConnectionLimits : IDisposable
     /// <summary>Evicted clients take a moment to close. Until then, the node may exceed its limit by this many.</summary>
     public const int MaxEvicted = 64;
 
-
     private readonly Lock _gate = new();
     private readonly HashSet<IClientConnection> _clients = [];
     private readonly HashSet<IClientConnection> _evicted = [];
@@ -39,6 +38,8 @@ internal sealed class ConnectionLimits : IDisposable
 
     public ClientMemory Memory { get; } = new();
 
+    public long FreeSlots => MaxConnections - _slots.Taken;
+
     /// <summary>The number of clients and of connections in their handshake.</summary>
     public int Count
     {
@@ -57,6 +58,7 @@ internal sealed class ConnectionLimits : IDisposable
     public bool TryTakeSlot(ulong host)
     {
         if (!_slots.TryTake(host, 1)) return false;
+        Handshakes.LimitWaiting(FreeSlots);
         IClientConnection? victim;
         lock (_gate)
         {
@@ -103,6 +105,7 @@ internal sealed class ConnectionLimits : IDisposable
     /// <inheritdoc cref="IClientConnection.DrainAsync"/>
     public Task DrainAsync()
     {
+        Handshakes.LimitWaiting(0);
         Handshakes.EvictIdle();
         return Task.WhenAll(Clients().Select(client => client.DrainAsync()));
     }

@@ -15,6 +15,7 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
 
     private readonly Lock _gate = new();
     private readonly PendingHandshakes<IDisposable> _pending = new();
+    private readonly HandshakeQueue _queue = new();
     private readonly HandshakeRateLimit _tlsRate = new();
     private volatile KnownMembers _members = new(null, new MemberHosts([]));
 
@@ -53,6 +54,28 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
             remote.Address, PendingHandshakes<IDisposable>.MaxOfHost);
         Close(silent);
         return silent.Count > 0;
+    }
+
+    /// <summary>
+    /// As <see cref="MayConnect"/>, but a connection waits for its turn instead of being refused. HTTP and gRPC clients would report a refusal as a failure.
+    /// </summary>
+    /// <param name="freeSlots">Waiting connections may use the descriptors of so many clients.</param>
+    public Task<bool> WaitToConnectAsync(IPEndPoint remote, long freeSlots)
+    {
+        var host = CallerAt(remote).Host;
+        lock (_gate)
+        {
+            var mustWait = _queue.Has(host) || (_pending.IsFullFor(host) && !_pending.HasSilent(host, NowMs));
+            if (mustWait && _queue.Count < Math.Min(HandshakeQueue.Max, freeSlots)) return _queue.Enter(host, NowMs);
+        }
+
+        return Task.FromResult(MayConnect(remote));
+    }
+
+    /// <summary>Refuses the waiting connections whose descriptors are needed.</summary>
+    public void LimitWaiting(long freeSlots)
+    {
+        lock (_gate) _queue.Trim(freeSlots);
     }
 
     /// <summary>Counts a new connection until <see cref="End"/>.</summary>
@@ -102,20 +125,31 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     /// <summary>Stops counting a connection that is authenticated or closed. It may be called twice.</summary>
     public void End(IDisposable connection)
     {
-        lock (_gate) _pending.Leave(connection);
+        lock (_gate)
+            if (_pending.Leave(connection) is { } host) _queue.Release(host, 1);
     }
 
-    /// <summary>Closes the connections whose handshake has timed out.</summary>
+    /// <summary>Closes the connections whose handshake has timed out, and silent ones behind which others have waited for a second.</summary>
     public void Sweep()
     {
         List<IDisposable> late;
-        lock (_gate) late = [.. _pending.Late(NowMs)];
+        lock (_gate)
+        {
+            late = [.. _pending.Late(NowMs)];
+            foreach (var host in _queue.TakeStalled(NowMs))
+            {
+                late.AddRange(_pending.TakeSilent(host, NowMs));
+                _queue.Release(host, _pending.RoomFor(host));
+            }
+        }
+
         Close(late);
         _tlsRate.Sweep(clock.BootTimeNs);
     }
 
     public void CloseAll()
     {
+        LimitWaiting(0);
         List<IDisposable> all;
         lock (_gate) all = [.. _pending.All];
         Close(all);

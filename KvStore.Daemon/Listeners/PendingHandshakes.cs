@@ -33,7 +33,11 @@ internal sealed class PendingHandshakes<T>
     public IEnumerable<T> Idle => _entries.Values.Select(entry => entry.Graceful).OfType<T>();
 
     /// <summary>Whether a host has reached its limit.</summary>
-    public bool IsFullFor(ulong host) => _hosts.TryGetValue(host, out var own) && own.Count >= MaxOfHost;
+    public bool IsFullFor(ulong host) => RoomFor(host) <= 0;
+
+    public int RoomFor(ulong host) => MaxOfHost - (_hosts.GetValueOrDefault(host)?.Count ?? 0);
+
+    public bool HasSilent(ulong host, long nowMs) => _hosts.TryGetValue(host, out var own) && own.Exists(entry => entry.IsSilent(nowMs));
 
     /// <summary>
     /// Removes and returns a host's connections that are older than a second and are idle or without TLS. The caller
@@ -75,11 +79,13 @@ internal sealed class PendingHandshakes<T>
         entry.DeadlineMs = long.MaxValue;
     }
 
-    public void Leave(T connection)
+    /// <summary>Returns its host, or null if it has left before.</summary>
+    public ulong? Leave(T connection)
     {
-        if (!_entries.Remove(connection, out var entry)) return;
+        if (!_entries.Remove(connection, out var entry)) return null;
         _hosts[entry.Host].Remove(entry);
         if (_hosts[entry.Host].Count == 0) _hosts.Remove(entry.Host);
+        return entry.Host;
     }
 
     /// <summary>The connections whose handshake has timed out.</summary>

@@ -40,8 +40,9 @@ internal sealed class EtcdStoreClient(GrpcChannel channel) : IStoreClient
         return (range.Kvs.Count, range.Kvs.FirstOrDefault()?.Key.ToStringUtf8());
     }
 
+    /// <summary>Each range has another end, so that a store cannot derive the count from an earlier one.</summary>
     public async Task<long> CountAsync(string prefix) =>
-        (await _keys.RangeAsync(new() { Key = Bytes(prefix), RangeEnd = EndOf(prefix), CountOnly = true, Serializable = true })).Count;
+        (await _keys.RangeAsync(new() { Key = Bytes(prefix), RangeEnd = Bytes($"{prefix}~{Guid.NewGuid()}"), CountOnly = true, Serializable = true })).Count;
 
     public async Task<int> StartWatchAsync(string prefix)
     {

@@ -55,7 +55,7 @@ internal sealed class HttpAcceptor : IDisposable
         _tls = new TlsAcceptor(limits, scheduler, log);
         _http1 = new HttpServer(service.Limit, service.Respond);
         _http2 = service.HasHttp2 ? new HttpServer(service.Limit, service.Respond, HttpProtocols.Http2) : null;
-        _ = AcceptLoop.RunAsync(_socket, OnAccepted, log, _stop.Token);
+        _ = AcceptLoop.RunAsync(_socket, socket => _ = AdmitAsync(socket), log, _stop.Token);
     }
 
     /// <summary>Closes the listening socket. Open connections belong to <see cref="ConnectionLimits"/>, which drains or closes them.</summary>
@@ -87,12 +87,12 @@ internal sealed class HttpAcceptor : IDisposable
         }
     }
 
-    private void OnAccepted(Socket socket)
+    private async Task AdmitAsync(Socket socket)
     {
         try
         {
             var (remote, local) = (FrameConnection.PlainAddressOf((IPEndPoint)socket.RemoteEndPoint!), (IPEndPoint)socket.LocalEndPoint!);
-            if (_limits.Handshakes.MayConnect(remote))
+            if (await _limits.Handshakes.WaitToConnectAsync(remote, _limits.FreeSlots) && !_stop.IsCancellationRequested)
             {
                 socket.NoDelay = true;
 
