@@ -125,14 +125,14 @@ internal sealed class SnapshotCommandTests
         System.IO.File.Exists(lost).ShouldBeTrue();
     }
 
-    /// <summary>The clock was wrong once, and is right again.</summary>
+    /// <summary>The clock was wrong once, or is wrong now. So either file may be the newest.</summary>
     [Test]
-    public async Task The_new_snapshot_stays_even_if_others_have_later_names()
+    public async Task The_new_snapshot_and_one_with_a_later_name_both_stay()
     {
         var later = Path.Combine(_directory, "kvd-20990101T000000Z.snapshot");
         System.IO.File.Move(await SaveNightlyAsync(keep: 1), later);
         var saved = await SaveNightlyAsync(keep: 1);
-        Directory.GetFiles(_directory).ShouldBe([saved]);
+        Directory.GetFiles(_directory).ShouldBe([saved, later], ignoreOrder: true);
     }
 
     /// <summary>They may fill the disk, and then no snapshot would ever succeed again.</summary>
