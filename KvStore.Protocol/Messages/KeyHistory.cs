@@ -49,7 +49,7 @@ public sealed record RecordedChange
     /// <summary>Whether the key had a record afterwards.</summary>
     public bool Found { get; init; }
 
-    /// <summary>The value of that record. Null if there was no record, or its value was too large to keep.</summary>
+    /// <summary>The value of that record. Null if there was no record, or its value was too large to keep, or has expired.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
     /// <summary>The value as text. Null as for <see cref="Value"/>.</summary>

@@ -79,8 +79,14 @@ internal sealed class RaftSnapshotTests
         cluster.Network.BytesPerSecond = (_, to) => to.Value == 4 ? 1 << 19 : 0;
         var disk = cluster.DiskOf(4);
         const long Reserve = 256 << 20;
-        disk.CapacityBytes = disk.UsedBytes + Reserve + (Records * ValueBytes / 16 * 17L / 10);
-        cluster.World.RunFor(2 * Second);
+
+        // The room is one and a half partitions. The first round lets the node trim its WAL to the small disk.
+        for (var round = 0; round < 2; round++)
+        {
+            disk.CapacityBytes = disk.UsedBytes + Reserve + (Records * ValueBytes / 16 * 15L / 10);
+            cluster.World.RunFor(2 * Second);
+        }
+
         MoveEverythingToFourth(cluster);
         var minFree = long.MaxValue;
         for (var until = cluster.World.NowNs + (60 * Second); cluster.World.NowNs < until; cluster.World.RunFor(Second / 20))

@@ -40,7 +40,7 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
     /// <summary>Returns the value of a change that has left a record.</summary>
     public static ReadOnlyMemory<byte> ValueOf(KeyHistory history, RecordedChange change) => change.Value ?? throw Refusal(
         $"the history has not kept the value that '{KeyText.Display(history.Key.Span)}' had then, "
-        + $"because of its size ({HumanText.Bytes((ulong)change.ValueBytes)})",
+        + (change.ValueBytes == 0 ? "because it has expired" : $"because of its size ({HumanText.Bytes((ulong)change.ValueBytes)})"),
         "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME'");
 
     /// <summary>Returns the change whose record the key had here, or null if it had none.</summary>

@@ -140,10 +140,12 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
             After(2, () => Call(caller, new EtcdCall { Txn = _draw.Swap([.. new[] { _draw.Key(), _draw.Key() }.Distinct()]) }));
         });
 
-    /// <summary>Deletes more keys under "e" than an entry lists, while other calls read and write one of them.</summary>
+    /// <summary>Deletes more keys under "e" than an entry lists, while other calls read and write one of them. The values are short, or
+    /// their fragments would take a second on the slowest links.</summary>
     private void FillAndDelete(EtcdCaller caller) => After(4_000, () =>
     {
-        var puts = Enumerable.Range(0, random.Next(8, 40)).Select(n => CallDraw.Op(new PutRequest(_draw.Put(CallDraw.Bytes($"e{n}"))) { PrevKv = false }));
+        var puts = Enumerable.Range(0, random.Next(8, 40)).Select(n => _draw.Put(CallDraw.Bytes($"e{n}")))
+            .Select(put => CallDraw.Op(new PutRequest(put) { PrevKv = false, Value = CallDraw.Bytes(put.Value.ToStringUtf8().TrimEnd('.')) }));
         Call(caller, new EtcdCall { Txn = new TxnRequest { Success = { puts } } }, ended: _ =>
         {
             Call(caller, new EtcdCall { DeleteRange = new DeleteRangeRequest { Key = CallDraw.Bytes("e"), RangeEnd = CallDraw.Bytes("f") } });

@@ -57,6 +57,8 @@ internal sealed class CommittedChanges
         var (first, last) = shown.Count == 0 ? (ulong.MaxValue, 0UL) : (shown[0].Revision.Index, shown[^1].Revision.Index);
         var due = all.FindAll(change => (change.Index >= first || change.TimeMs > history.CompleteSinceMs) && (isFinal || change.Index <= last));
 
+        // A key that has not changed since has only its record, whose value is gone after its expiry.
+        if (shown is [{ Kind: RecordedChangeKind.Baseline, ExpiresAtMs: not null, Value: null }] && due is [var only]) due = [only with { Value = null }];
         shown.Select(change => (change.Revision.Index, TextOf(change), change.ExpiresAtMs ?? 0))
             .ShouldBe(due.Select(change => (change.Index, change.Value, change.ExpiresAtMs)), $"{key}, complete since {history.CompleteSinceMs}");
         foreach (var (change, committed) in shown.Zip(due).Where(pair => pair.First.Kind is RecordedChangeKind.Put or RecordedChangeKind.Delete))

@@ -13,12 +13,13 @@ internal static class EtcdBugs
         new("plain-write-passes-latch", "a plain write waits behind a latch on its keys",
             new PlantedEdit(Latches, "IsEmpty || write.IsSystem || write.IsDetached", "true")),
         new("latch-ignores-lease-end", "the end of a lease counts as a write to all keys",
-            new PlantedEdit(Latches, "WriteKind.Revoke or WriteOperationView.DeleteRange", "WriteOperationView.DeleteRange"))
+            new PlantedEdit(
+                Latches, "operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange", "operation.Kind is WriteOperationView.DeleteRange"))
         {
             Story = "A_call_waits_for_the_end_of_a_lease",
         },
         new("latch-ignores-range-deletion", "the deletion of a range counts as a write to all keys",
-            new PlantedEdit(Latches, "WriteKind.Revoke or WriteOperationView.DeleteRange", "WriteKind.Revoke")),
+            new PlantedEdit(Latches, "operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange", "operation.Kind is WriteKind.Revoke")),
         new("resume-ignores-deletions", "a watch resumes only if the dropped rows have deleted none of its keys",
             new PlantedEdit(History + "WatchResume.cs", "history.Deleted?.Excludes(keys, start, oldest) == true", "true")),
         new("resume-ignores-overwritten", "a watch resumes only if no kept row has replaced a put of the dropped ones",

@@ -36,6 +36,9 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
         var lookup = view.Records.Find(request.Prefix.Span, includeOverlay: false, request.OmitsValues ? 0 : RecordedChange.MaxValueBytes, out info, out value);
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.CompleteMs);
+
+        // A compaction may have dropped the value of a record that has expired since.
+        if (stored is not null && info.IsDead((long)(view.Records.LogTime >> 16))) stored = stored with { Value = null, UnreadBytes = 0 };
         _keys.Add(new KeyHistory(request.Prefix, policy.CompleteMs, stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : []));
     }
 

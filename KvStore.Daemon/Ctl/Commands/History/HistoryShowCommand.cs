@@ -78,6 +78,7 @@ internal sealed class HistoryShowCommand : CtlCommand
 
     private static string ValueOf(RecordedChange change)
     {
+        if (change is { Found: true, Value: null, ValueBytes: 0 }) return "(expired, not kept)";
         if (change.Value is not { } value) return change.Found ? $"({HumanText.Bytes((ulong)change.ValueBytes)}, not kept)" : "";
         var length = Math.Min(value.Length, ShownBytes);
         while (length < value.Length && length > ShownBytes - 3 && value.Span[length] is >= 0x80 and < 0xC0) length--;
