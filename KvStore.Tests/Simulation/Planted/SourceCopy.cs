@@ -6,6 +6,8 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>A changed copy of the sources in a temporary directory, and what is built from it. So the product itself needs no switches.</summary>
 internal sealed class SourceCopy : IDisposable
 {
+    private const string ReleaseData = "KvStore.Tests/Releases";
+
     private static readonly string[] RootFiles = ["Directory.Build.props", "Directory.Packages.props", "global.json", ".editorconfig", "kvstore.sln"];
     private static readonly string[] Extensions = [".cs", ".csproj", ".props", ".txt", ".c", ".html", ".proto"];
 
@@ -16,6 +18,12 @@ internal sealed class SourceCopy : IDisposable
         {
             foreach (var file in Extensions.SelectMany(SourceFiles.With)) Write(file.Path, change(file));
             foreach (var file in RootFiles) Write(file, File.ReadAllText(Path.Combine(SourceFiles.Root, file)));
+            foreach (var archive in System.IO.Directory.GetFiles(Path.Combine(SourceFiles.Root, ReleaseData), "*.gz", SearchOption.AllDirectories))
+            {
+                var target = Path.Combine(Directory, Path.GetRelativePath(SourceFiles.Root, archive));
+                System.IO.Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+                File.Copy(archive, target);
+            }
         }
         catch
         {
