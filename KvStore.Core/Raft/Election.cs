@@ -26,6 +26,10 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
 
     private bool IsTimed => !state.IsLed && state.Role != RaftRole.Learner && state.MayLead;
 
+    // The vote for another replica still waits for the disk, which has become slower than the timer expected. A campaign would win its pre-vote with the
+    // third replica, and depose the leader that this very vote elects. Nor could it end sooner, because it needs the same disk.
+    private bool IsVoteUnsent => state.AfterTermDurable && !state.Vote.IsNone && state.Vote != state.Self;
+
     /// <summary>If a leader lives, this ends a campaign. Otherwise the next tick starts a full timeout.</summary>
     public void SetLeaderAlive(bool alive)
     {
@@ -64,7 +68,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private void Campaign(long nowMs, bool transfer)
     {
         if (state.Leads || !state.Configuration.IsVoter(state.Self) || (state.LeaderAlive && !transfer)) return;
-        if (log.HasUnappliedConfiguration) _timer.PutOff(nowMs);
+        if (log.HasUnappliedConfiguration || (IsVoteUnsent && !transfer)) _timer.PutOff(nowMs);
         else if (transfer) BecomeCandidate(nowMs, transfer: true);
         else BecomePreCandidate(nowMs);
     }
