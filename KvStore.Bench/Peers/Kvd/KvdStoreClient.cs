@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using KvStore.Bench.Load;
 using KvStore.Bench.Workloads;
@@ -81,10 +82,11 @@ internal sealed class KvdStoreClient(KvClient client) : IStoreClient
     /// <summary>A store that is filled faster than it can compact refuses now and then.</summary>
     private async Task WriteAsync(WriteOperation[] batch)
     {
+        long startedAt = Stopwatch.GetTimestamp();
         while ((await client.BatchAsync(batch, perPartition: true)).FirstOrDefault(static result => result.Error != KvError.None) is
             { Error: not KvError.None } failed)
         {
-            if (!failed.Retryable)
+            if (!failed.Retryable || Stopwatch.GetElapsedTime(startedAt) > TimeSpan.FromMinutes(1))
                 throw new LoadFailedException($"{failed.Error}: {failed.Message}");
             await Task.Delay(100);
         }
