@@ -14,16 +14,24 @@ namespace KvStore.Core.Storage;
 /// The operations of one entry and its <see cref="Publish"/> run on one thread without a pause. The gate is held meanwhile, so that no freeze can
 /// split an entry.
 /// </remarks>
-public sealed class PartitionStore
+public sealed class PartitionStore : IRecordWriter
 {
     /// <summary>For the dead ranges of all partitions together.</summary>
     private const long DeadRangeBytes = 16 << 20;
+    private const int MaxDisplaced = 4;
 
     private readonly StorageEngine _engine;
     private readonly Lock _gate = new();
     private readonly TermStarts _termStarts = new();
     private readonly AppliedCell _durable = new();
+
+    /// <summary>The staged entries that were not adopted. The next entry frees them, whether it uses one or not.</summary>
+    private readonly List<StagedEntry> _staged = [];
     private View _view;
+
+    /// <summary>How many of the newest frozen memtables a staged entry has displaced. No flush has taken them, so the budget counts them as active.</summary>
+    private int _displaced;
+    private bool _isClosed;
     private byte[] _configuration;
     private LogIndex _frozenThrough;
     private ulong _newestPerishable;
@@ -83,6 +91,9 @@ public sealed class PartitionStore
     internal View View => Volatile.Read(ref _view);
 
     internal DeadRanges DeadRanges { get; }
+
+    /// <summary>An entry with more records is worth a memtable of its own (<see cref="Stage"/>). That is 4,096 with the default size of the memtables.</summary>
+    internal long MaxUnstagedRecords => _engine.MemTables.FlushAtBytes / (16 << 10);
 
     /// <summary>The bytes of conflicts and long-lived idempotency ids that were stored since the start.</summary>
     internal long RetainedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -155,6 +166,7 @@ public sealed class PartitionStore
         _termStarts.OnApplied(state);
         active.Published.Set(state);
         Overlay.OnApplied(state.Index);
+        if (_staged.Count > 0) DropStaged();
         _inEntry = false;
         _gate.Exit();
     }
@@ -255,6 +267,36 @@ public sealed class PartitionStore
         }
     }
 
+    /// <summary>Writes records of the entry after the applied one to a memtable that no reader sees. Any thread.</summary>
+    internal StagedEntry Stage(Action<IRecordWriter> write)
+    {
+        var staged = new StagedEntry(NewMemTable(Applied));
+        write(staged);
+        lock (_gate)
+        {
+            _staged.Add(staged);
+            if (_isClosed) DropStaged();
+        }
+
+        return staged;
+    }
+
+    /// <summary>Begins an entry with the records that were staged for it. Their memtable becomes the active one, and the last one is frozen.</summary>
+    internal void Adopt(StagedEntry staged)
+    {
+        EnterEntry();
+        var (view, table) = (_view, staged.Table);
+        Invariant.Check(_staged.Contains(staged) && table.Published.Index == view.Active.Published.Index && view.Active.LastIndex <= table.Published.Index);
+        if (view.Active.Bytes > 0) _displaced++;
+        ReplaceActive(table);
+        foreach (var key in staged.LiveKeys) DeadRanges.OnPut(key);
+        if (staged.HasPerishable) NotePerishable(table.LastIndex);
+        _engine.MemTables.OnGrown(table.Bytes);
+
+        // Each read searches all frozen memtables, so they must not pile up.
+        if (_displaced >= MaxDisplaced) _engine.RequestFlush(Id);
+    }
+
     /// <summary>See <see cref="NewestPerishable"/>.</summary>
     internal void NotePerishable(LogIndex index) => Volatile.Write(ref _newestPerishable, index.Value);
 
@@ -274,6 +316,8 @@ public sealed class PartitionStore
         {
             var nothing = TableVersion.Empty;
             var empty = NewMemTable(_view.Active.Published.Get());
+            _isClosed = true;
+            DropStaged();
             DropMemTables(_view);
             Overlay.DropUnpublished();
             ReplaceView(new View(_view.Generation, _view.GcHorizon, [], empty, [], nothing));
@@ -286,7 +330,7 @@ public sealed class PartitionStore
 
     /// <summary>
     /// Freezes everything that is applied but not in tables yet, so that it can be flushed. Null if there is nothing. The caller releases the
-    /// memtable.
+    /// memtables.
     /// </summary>
     internal FrozenPart? Freeze()
     {
@@ -296,20 +340,21 @@ public sealed class PartitionStore
             var state = view.Active.Published.Get();
             if (state.Index == _frozenThrough) return null;
             _frozenThrough = state.Index;
-            if (view.Active.Bytes == 0) return new FrozenPart(this, view.Generation, null, state, _configuration, view.GcHorizon);
-            var part = new FrozenPart(this, view.Generation, view.Active, state, _configuration, view.GcHorizon);
-            IdBound.OnFreezing();
-            view.Active.AddReference();
-            _engine.MemTables.OnFrozen(view.Active.Bytes);
+            if (view.Active.Bytes == 0) return new FrozenPart(this, view.Generation, [], state, _configuration, view.GcHorizon);
+
+            var part = new FrozenPart(this, view.Generation, [view.Active, .. view.Frozen[.._displaced]], state, _configuration, view.GcHorizon);
+            foreach (var table in part.Tables) table.AddReference();
+            _engine.MemTables.OnFrozen(part.Bytes);
+            _displaced = 0;
             var active = NewMemTable(state);
-            ReplaceView(new View(view.Generation, view.GcHorizon, view.Overlays, active, [view.Active, .. view.Frozen], view.Tables, view.Detached));
+            ReplaceActive(active);
             active.Release();
             return part;
         }
     }
 
     /// <summary>
-    /// Uses new tables. If they have the data of a frozen part, its memtable is dropped. Call this under the lock that guards the tables.
+    /// Uses new tables. If they have the data of a frozen part, its memtables are dropped. Call this under the lock that guards the tables.
     /// </summary>
     internal void UseTables(TableVersion tables, FrozenPart? flushed = null)
     {
@@ -321,11 +366,8 @@ public sealed class PartitionStore
             {
                 _durable.Set(flushed.State);
                 Volatile.Write(ref _durableGcHorizon, flushed.GcHorizon.Value);
-                if (flushed.Table is { } table)
-                {
-                    frozen = Array.FindAll(frozen, other => other != table);
-                    _engine.MemTables.OnFlushed(table.Bytes);
-                }
+                frozen = [.. frozen.Except(flushed.Tables)];
+                _engine.MemTables.OnFlushed(flushed.Bytes);
             }
 
             ReplaceView(new View(view.Generation, view.GcHorizon, view.Overlays, view.Active, frozen, tables, view.Detached));
@@ -356,7 +398,27 @@ public sealed class PartitionStore
         }
     }
 
-    private void DropMemTables(View view) => _engine.MemTables.OnDropped(view.Active.Bytes, view.Frozen.Sum(table => table.Bytes));
+    /// <summary>Freezes the active memtable, unless it is empty.</summary>
+    private void ReplaceActive(PartitionMemTable next)
+    {
+        var view = _view;
+        IdBound.OnFreezing();
+        var frozen = view.Active.Bytes == 0 ? view.Frozen : [view.Active, .. view.Frozen];
+        ReplaceView(new View(view.Generation, view.GcHorizon, view.Overlays, next, frozen, view.Tables, view.Detached));
+    }
+
+    private void DropMemTables(View view)
+    {
+        var displacedBytes = view.Frozen[.._displaced].Sum(table => table.Bytes);
+        _engine.MemTables.OnDropped(view.Active.Bytes + displacedBytes, view.Frozen.Sum(table => table.Bytes) - displacedBytes);
+        _displaced = 0;
+    }
+
+    private void DropStaged()
+    {
+        foreach (var staged in _staged) staged.Table.Release();
+        _staged.Clear();
+    }
 
     private void Put(byte space, LogIndex index, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info)
     {

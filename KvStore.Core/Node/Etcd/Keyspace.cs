@@ -22,6 +22,9 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
 
     /// <summary>Null stands for a deletion.</summary>
     private readonly SortedList<ReadOnlyMemory<byte>, HistoryRecord?> _written = new(KeyComparer.Instance);
+
+    /// <summary>The call has deleted the stored records of these ranges.</summary>
+    private readonly List<KeyRange> _deleted = [];
     private long _steps;
 
     /// <summary>Takes a record, and returns whether the next one is wanted.</summary>
@@ -29,12 +32,16 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
 
     public HistoryView History => history;
 
-    public bool HasWrites => _written.Count > 0;
+    public bool HasWrites => _written.Count + _deleted.Count > 0;
 
     /// <param name="record">Null deletes the key.</param>
     public void Write(ReadOnlyMemory<byte> key, HistoryRecord? record) => _written[key] = record;
 
-    public HistoryRecord? Find(ReadOnlyMemory<byte> key, bool withValue) => _written.TryGetValue(key, out var own) ? own : history.Find(key.Span, withValue);
+    /// <summary>Deletes a range in which the call has put no key so far.</summary>
+    public void Delete(KeyRange keys) => _deleted.Add(keys);
+
+    public HistoryRecord? Find(ReadOnlyMemory<byte> key, bool withValue) =>
+        _written.TryGetValue(key, out var own) ? own : IsDeleted(key.Span) ? null : history.Find(key.Span, withValue);
 
     /// <summary>Visits the records of a range in the order of their keys.</summary>
     /// <param name="revision">0 for the current state.</param>
@@ -61,7 +68,7 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
                 if (above.Current.Value is { } own && !visit(new RecordView(above.Current.Key.Span, own))) return;
                 hasAbove = above.MoveNext();
             }
-            else if (stored.Info is { IsPerishable: false } info)
+            else if (stored.Info is { IsPerishable: false } info && (revision > 0 || !IsDeleted(stored.Key)))
             {
                 var value = wantsValue() ? stored.Value : default;
                 if (!visit(new RecordView(stored.Key, HistoryRow.RevisionsOf(info.Revisions), info.Lease, value, stored.ValueBytes))) return;
@@ -106,6 +113,13 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
             return !keys.IsKey;
         });
         return isKept ? undone : throw EtcdException.Compacted;
+    }
+
+    private bool IsDeleted(ReadOnlySpan<byte> key)
+    {
+        foreach (var keys in _deleted)
+            if (keys.Contains(key)) return true;
+        return false;
     }
 
     private void Step()

@@ -14,7 +14,7 @@ namespace KvStore.Core.Node.Etcd;
 /// </remarks>
 internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCounts? counts)
 {
-    /// <summary>The keys that one call deletes. Each replica applies them in one step, in memory.</summary>
+    /// <summary>The keys that one call deletes. Each replica holds their tombstones and their history row in memory.</summary>
     public const int MaxDeletedKeys = 100_000;
 
     /// <summary>The size of these keys together.</summary>
@@ -76,18 +76,23 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCou
         var response = new DeleteRangeResponse();
         var keys = new List<byte[]>();
         var range = EtcdKeys.RangeOf(delete.Key.Span, delete.RangeEnd.Span);
+        var mayBeOneOperation = keyspace.History.IsAtLevel3 && !Writes.Exists(write => write.Kind == WriteKind.Put && range.Contains(write.Key.Span));
         keyspace.Visit(range, revision: 0, () => delete.PrevKv, (in record) =>
         {
             _deleted = (_deleted.Keys + 1, _deleted.Bytes + record.Key.Length);
             if (_deleted.Keys > MaxDeletedKeys || _deleted.Bytes > MaxDeletedBytes) throw EtcdException.TooLarge;
-            keys.Add(record.Key.ToArray());
+            response.Deleted++;
+
+            // One operation needs only the first key and the last.
+            if (mayBeOneOperation && keys.Count > MaxListedKeys) keys[^1] = record.Key.ToArray();
+            else keys.Add(record.Key.ToArray());
             if (delete.PrevKv) response.PrevKvs.Add(Return(record.ToKeyValue()));
             return true;
         });
-        if (keys.Count > MaxListedKeys && keyspace.History.IsAtLevel3 && !Writes.Exists(write => write.Kind == WriteKind.Put && range.Contains(write.Key.Span)))
+        if (mayBeOneOperation && keys.Count > MaxListedKeys)
         {
             Add(new WriteOperation(WriteOperationView.DeleteRange, keys[0], keys[^1]), null);
-            foreach (var key in keys) keyspace.Write(key, null);
+            keyspace.Delete(range);
         }
         else
         {
@@ -96,7 +101,7 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCou
             foreach (var key in keys) Add(new WriteOperation(WriteKind.Delete, key), null);
         }
 
-        (response.Header, response.Deleted) = (NextHeader(), keys.Count);
+        response.Header = NextHeader();
         return response;
     }
 

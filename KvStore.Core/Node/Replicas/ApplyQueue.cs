@@ -107,7 +107,7 @@ internal sealed class ApplyQueue(
         if (_head is not { IsRead: true } records || (IsHalted ? shard.NowMs < _readAgainAtMs : !records.MustReadAgain)) return;
         _readAgainAtMs = shard.NowMs + ReadAgainMs;
         records.IsRead = false;
-        ReadHead(records);
+        ReadHead(records, raft.Log.TermAt(records.Index));
     }
 
     /// <summary>A snapshot has replaced the state, so nothing that the old one needed matters any more.</summary>
@@ -224,12 +224,13 @@ internal sealed class ApplyQueue(
     private void Park(EntryRecords records)
     {
         _head = records;
-        ReadHead(records);
+        ReadHead(records, raft.Log.TermAt(records.Index));
     }
 
-    private void ReadHead(EntryRecords records) => Context.ColdReads.Post(store.Id, () =>
+    private void ReadHead(EntryRecords records, Term term) => Context.ColdReads.Post(store.Id, () =>
     {
         records.Read(store);
+        if (records is { Corruption: null, MustReadAgain: false }) records.Stage(store, term);
         shard.Post(ShardEvent.ForReplica(store.Id, replica =>
         {
             records.IsRead = true;

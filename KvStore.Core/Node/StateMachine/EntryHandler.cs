@@ -46,35 +46,42 @@ internal abstract class EntryHandler
 }
 
 /// <summary>An entry that is being applied.</summary>
-internal readonly ref struct CommittedEntry
+/// <param name="before">The applied state before the entry.</param>
+internal readonly ref struct CommittedEntry(in AppliedState before, Primitives.Version version, ReadOnlySpan<byte> payload)
 {
-    public required Primitives.Version Version { get; init; }
+    private readonly ulong _logTimeBefore = before.LogTime;
 
-    public required EntryHeader Header { get; init; }
+    public Primitives.Version Version { get; } = version;
 
-    public required ReadOnlySpan<byte> Payload { get; init; }
+    public EntryHeader Header { get; } = EntryHeader.Read(payload);
+
+    public ReadOnlySpan<byte> Payload { get; } = payload;
 
     /// <summary>The greatest timestamp of the log up to and including this entry, in hybrid clock ticks.</summary>
-    public required ulong LogTime { get; init; }
+    public ulong LogTime => Math.Max(_logTimeBefore, Header.Ticks);
 
     /// <summary>Whether a client waits at this replica. This decides how much the outcome reports, never what the entry does.</summary>
-    public required bool IsAwaited { get; init; }
+    public bool IsAwaited { get; init; }
 
     /// <summary>The immutable array that holds a large entry, which the store may share. It is null for other entries.</summary>
-    public required byte[]? LargeArray { get; init; }
+    public byte[]? LargeArray { get; init; }
 
     /// <summary>Null if no watch follows the partition on this node.</summary>
-    public required IChangeListener? Changes { get; init; }
+    public IChangeListener? Changes { get; init; }
 
     public Revision Revision => new(Version, Header.Timestamp);
 
     /// <summary>Stores a user's record or tombstone. Every entry must do that here, or watches miss it.</summary>
     /// <param name="byLease">Whether the end of its lease deletes the record.</param>
-    public void Put(PartitionStore store, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info, bool byLease = false)
+    public void Put(IRecordWriter store, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info, bool byLease = false)
     {
         store.Put(Version.Index, key, value, info);
-        Changes?.OnChange(!info.IsTombstone ? ChangeKind.Put : byLease ? ChangeKind.LeaseEnded : ChangeKind.Delete, key, value, info);
+        Notify(key, value, info, byLease);
     }
+
+    /// <summary>Tells the watches of a record that is stored.</summary>
+    public void Notify(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info, bool byLease) =>
+        Changes?.OnChange(!info.IsTombstone ? ChangeKind.Put : byLease ? ChangeKind.LeaseEnded : ChangeKind.Delete, key, value, info);
 }
 
 /// <summary>Receives what entries do to the records of users, before readers can see it.</summary>

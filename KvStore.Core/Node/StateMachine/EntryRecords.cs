@@ -46,6 +46,11 @@ internal abstract class EntryRecords(LogIndex index)
         }
     }
 
+    /// <summary>Follows <see cref="Read"/> on the same thread if the entry is committed, and does the part of the work that would stall the shard.</summary>
+    public virtual void Stage(PartitionStore store, Term term)
+    {
+    }
+
     protected abstract void ReadTables(PartitionStore store);
 
     protected HistoryPolicies ReadPolicies(PartitionStore store) => Policies = HistoryState.PoliciesOf(store, mayWait: true)!;

@@ -48,7 +48,7 @@ internal static class MergeApplier
                 var info = new RecordInfo(merged, (long)operation.ExpiryMs, operation.Kind == WriteKind.Delete).MergedOver(before?.Base ?? gcHorizon);
                 if (before is { } rival && ConflictRule.IsRival(rival, write) && !IsOver(rival.ExpiresAtMs, nowMs))
                     ConflictJournal.Add(store, entry, at, LoserOf(rival, operation.Key, records.ValueOf(at), WinnerOf(info, nowMs)));
-                records.Planned.Put(committed, operation.Key.ToArray(), operation.Value.ToArray(), info);
+                records.Planned.Put(store, committed, operation.Key.ToArray(), operation.Value.ToArray(), info);
             }
             else if (before?.Revision.Timestamp != write.Timestamp && !IsOver((long)operation.ExpiryMs, nowMs))
             {

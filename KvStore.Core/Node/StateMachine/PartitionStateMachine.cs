@@ -40,13 +40,8 @@ public static class PartitionStateMachine
         PartitionStore store, Term term, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited, EntryRecords? records, byte[]? around, out Outcome outcome,
         IChangeListener? changes = null)
     {
-        var header = EntryHeader.Read(payload);
-        var entry = new CommittedEntry
+        var entry = new CommittedEntry(store.Applied, new Primitives.Version(term, index), payload)
         {
-            Version = new Primitives.Version(term, index),
-            Header = header,
-            Payload = payload,
-            LogTime = Math.Max(store.Applied.LogTime, header.Ticks),
             IsAwaited = isAwaited,
             LargeArray = around,
             Changes = changes,

@@ -28,10 +28,17 @@ internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong 
 /// <param name="mayWait">Whether the thread may read from the disk.</param>
 internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies policies, long nowMs, bool mayWait)
 {
-    private readonly List<(byte[] Key, PlannedRecord? Record, bool ByLease)> _writes = [];
+    private readonly List<Write> _writes = [];
+
+    /// <summary>The deleted ranges, each with the number of writes before it.</summary>
+    private readonly List<(int Position, DeletedKeys Keys)> _ranges = [];
+    private int _keysInRanges;
     private readonly Dictionary<ReadOnlyMemory<byte>, PlannedRecord?> _written = new(KeyComparer.Instance);
 
-    /// <summary>Whether a record was not in memory. It was taken for absent, so the plan is worthless.</summary>
+    private StagedEntry? _staged;
+    private long _stagedRevision;
+
+    /// <summary>Whether a record was not in memory, or the entry is too large for the event loop. The plan is then worthless.</summary>
     public bool NeedsDisk { get; private set; }
 
     /// <summary>The entry before the planned one.</summary>
@@ -42,13 +49,19 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>Null if the partition has no history policy.</summary>
     public PlannedKeyHistory? KeyHistory => policies.IsEmpty ? null : field ??= new PlannedKeyHistory(this, policies);
 
+    private bool IsLarge => _writes.Count + _keysInRanges > store.MaxUnstagedRecords;
+
     /// <summary>Returns the live record of a user's key, or null.</summary>
     /// <param name="maxValueBytes">0 if the value does not matter.</param>
     public PlannedRecord? Find(byte[] key, int maxValueBytes)
     {
         if (_written.TryGetValue(key, out var record)) return record?.Value?.Length > maxValueBytes ? record with { Value = null } : record;
-        return FindStored(key, maxValueBytes);
+        return FindUnwritten(key, maxValueBytes);
     }
+
+    /// <summary>As <see cref="Find(byte[], int)"/>, but of the entry's operations only the deletions of ranges count.</summary>
+    public PlannedRecord? FindUnwritten(byte[] key, int maxValueBytes) =>
+        FindStored(key, maxValueBytes) is { } stored && (stored.ExpiresAtMs != 0 || !IsInDeletedRange(key)) ? stored : null;
 
     /// <summary>As <see cref="Find(byte[], int)"/>, in the state before the entry.</summary>
     public PlannedRecord? FindStored(byte[] key, int maxValueBytes)
@@ -70,8 +83,9 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     {
         // A record that is put with an expiry in the past is absent for the next operation, as it is for the next entry.
         _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
-        _writes.Add((key, record, byLease));
-        Prepare(key);
+        _writes.Add(new Write(key, record, byLease));
+        NeedsDisk |= !mayWait && IsLarge;
+        if (!NeedsDisk) Prepare(key);
     }
 
     /// <summary>Deletes the stored etcd keys from one up to and including another, unless the entry has written them.</summary>
@@ -79,14 +93,20 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     {
         NeedsDisk |= !mayWait;
         if (NeedsDisk || !History.IsAtLevel3(first)) return;
+        var deleted = new DeletedKeys(new KeyRange(first.ToArray(), (byte[])[.. last, 0]));
         using var view = store.PinBoth();
-        for (var stored = view.Scan(first, [.. last, 0]); stored.MoveNext();)
+        for (var stored = view.Scan(first, deleted.Range.End.Span); stored.MoveNext();)
         {
-            if (stored.Info is not { IsPerishable: false } info || stored.Key.ToArray() is var key && _written.ContainsKey(key)) continue;
+            if (stored.Info is not { IsPerishable: false } info) continue;
+            var key = stored.Key.ToArray();
+            if (_written.ContainsKey(key) || IsInDeletedRange(key)) continue;
             var value = stored.ValueBytes <= History.PreviousRoom ? stored.Value.ToArray() : null;
-            History.Read(key, new PlannedRecord(value, 0, info.Lease, info.Revision, info.Revisions));
-            Set(key, null);
+            deleted.Add(key, History.PreviousOf(new PlannedRecord(value, 0, info.Lease, info.Revision, info.Revisions))!);
+            KeyHistory?.Read(key);
+            _keysInRanges++;
         }
+
+        _ranges.Add((_writes.Count, deleted));
     }
 
     /// <summary>Reads what the histories need if the entry changes a key.</summary>
@@ -98,9 +118,11 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
 
     /// <summary>Stores the record or tombstone of a prepared key.</summary>
     /// <param name="value">It must not change afterwards.</param>
-    public void Put(in CommittedEntry entry, byte[] key, byte[]? value, in RecordInfo info, bool byLease = false)
+    /// <param name="deleted">See <see cref="PlannedHistory.Put"/>.</param>
+    public void Put(
+        IRecordWriter output, in CommittedEntry entry, byte[] key, byte[]? value, in RecordInfo info, bool byLease = false, HistoryRecord? deleted = null)
     {
-        History.Put(store, entry, key, value, info, byLease);
+        History.Put(output, entry, key, value, info, byLease, deleted);
         KeyHistory?.Put(key, value, info);
     }
 
@@ -108,20 +130,62 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     public long Finish(in CommittedEntry entry, WriteOperations operations)
     {
         KeyHistory?.Apply(store, entry, HistoryNote.Of(operations));
-        return History.Apply(store, entry);
+        return _staged is null ? History.Apply(store, entry) : _stagedRevision;
+    }
+
+    /// <summary>Writes the records and the history row of a large entry to a <see cref="StagedEntry"/>. The store does not change.</summary>
+    public void Stage(Primitives.Version version, byte[] payload)
+    {
+        if (!IsLarge) return;
+        _staged = store.Stage(output =>
+        {
+            var entry = new CommittedEntry(store.Applied, version, payload);
+            PutAll(output, entry);
+            _stagedRevision = History.Apply(output, entry);
+        });
     }
 
     /// <inheritdoc cref="PlannedHistory.Apply"/>
     public long Apply(in CommittedEntry entry)
     {
-        foreach (var (key, record, byLease) in _writes)
-        {
-            var info = new RecordInfo(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0 };
-            Put(entry, key, record?.Value, info with { IsFast = entry.Header.Fast }, byLease);
-        }
-
+        if (_staged is null) PutAll(store, entry);
+        else Adopt(_staged, entry);
         return Finish(entry, EntryOperations.Of(entry.Payload));
     }
+
+    private void PutAll(IRecordWriter output, in CommittedEntry entry)
+    {
+        foreach (var write in AllWrites()) Put(output, entry, write.Key, write.Record?.Value, InfoOf(entry, write.Record), write.ByLease, write.Deleted);
+    }
+
+    private void Adopt(StagedEntry staged, in CommittedEntry entry)
+    {
+        store.Adopt(staged);
+        if (entry.Changes is null) return;
+        foreach (var write in AllWrites()) entry.Notify(write.Key, write.Record?.Value, InfoOf(entry, write.Record), write.ByLease);
+    }
+
+    private IEnumerable<Write> AllWrites()
+    {
+        var done = 0;
+        foreach (var (position, keys) in _ranges)
+        {
+            while (done < position) yield return _writes[done++];
+            foreach (var (key, previous) in keys.Read()) yield return new Write(key, null, ByLease: false, previous);
+        }
+
+        while (done < _writes.Count) yield return _writes[done++];
+    }
+
+    private bool IsInDeletedRange(ReadOnlySpan<byte> key)
+    {
+        foreach (var (_, keys) in _ranges)
+            if (keys.Range.Contains(key)) return true;
+        return false;
+    }
+
+    private static RecordInfo InfoOf(in CommittedEntry entry, PlannedRecord? record) =>
+        new(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0, IsFast = entry.Header.Fast };
 
     /// <summary>The result must not depend on what is in memory. So a value above the size is left out, even if it could be had.</summary>
     private PlannedRecord? Find(in ReadView view, byte[] key, int maxValueBytes)
@@ -132,4 +196,8 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         NeedsDisk |= lookup == Lookup.NeedsDisk;
         return PlannedRecord.Of(view, lookup, info, value, nowMs);
     }
+
+    /// <param name="Record">Null deletes the key.</param>
+    /// <param name="Deleted">The previous record, if the deletion of a range has found the key.</param>
+    private readonly record struct Write(byte[] Key, PlannedRecord? Record, bool ByLease, HistoryRecord? Deleted = null);
 }

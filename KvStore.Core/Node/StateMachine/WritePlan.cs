@@ -70,6 +70,12 @@ internal sealed class WritePlan
         return plan._records.NeedsDisk ? null : plan;
     }
 
+    /// <inheritdoc cref="PlannedRecords.Stage"/>
+    public void Stage(Primitives.Version version, byte[] payload)
+    {
+        if (_failure is null) _records.Stage(version, payload);
+    }
+
     /// <summary>Writes the effects, if there are any. The caller publishes them.</summary>
     /// <param name="existed">Whether a delete of the write has found a record.</param>
     public PartitionStateMachine.Outcome Apply(PartitionStore store, in CommittedEntry entry, bool existed)

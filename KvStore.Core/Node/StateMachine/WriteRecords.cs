@@ -46,6 +46,8 @@ internal sealed class WriteRecords : EntryRecords
         return _found[operation] is not null;
     }
 
+    public override void Stage(PartitionStore store, Term term) => Plan?.Stage(new Primitives.Version(term, Index), Planned!);
+
     protected override void ReadTables(PartitionStore store)
     {
         if (_id is not null) IdempotencyTable.LoadBound(store);

@@ -64,19 +64,20 @@ internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequen
     {
         _cursor?.Dispose();
         _tables?.Dispose();
-        foreach (var part in parts) part.Table?.Release();
+        foreach (var table in parts.SelectMany(part => part.Tables)) table.Release();
     }
 
     /// <summary>The next space of a memtable; the first one of the next memtable after the last.</summary>
     private bool OpenNext()
     {
         if (_space == StorageKey.SpaceCount) (_part, _space) = (_part + 1, 0);
-        while (_part < parts.Count && parts[_part].Table is null) _part++;
+        while (_part < parts.Count && parts[_part].Tables is []) _part++;
         if (_part == parts.Count) return false;
         var part = parts[_part];
         var prefix = new byte[StorageKey.PrefixBytes];
         StorageKey.WritePrefix(prefix, part.Store.Id, part.Generation, _space);
-        _cursor = new MemTableCursor(part.Table!, prefix, LogIndex.Zero, part.State.Index);
+        var sources = Array.ConvertAll(part.Tables, RecordCursor (table) => new MemTableCursor(table, prefix, LogIndex.Zero, part.State.Index));
+        _cursor = sources is [var only] ? only : new MergeCursor(sources);
         _cursor.Seek(prefix);
         return true;
     }

@@ -203,5 +203,5 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
         engine.OnTablesChanged();
     }
 
-    private static long BytesOf(IReadOnlyList<FrozenPart> parts) => parts.Sum(part => part.Table?.Bytes ?? 0);
+    private static long BytesOf(IReadOnlyList<FrozenPart> parts) => parts.Sum(part => part.Bytes);
 }

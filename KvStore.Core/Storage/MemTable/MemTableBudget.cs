@@ -7,6 +7,8 @@ internal sealed class MemTableBudget(long flushAtBytes, Action onFull)
     private long _frozenBytes;
     private long _unstoredBytes;
 
+    public long FlushAtBytes => flushAtBytes;
+
     /// <summary>Both in active memtables and in those that are being flushed or wait for it.</summary>
     public long Bytes => Volatile.Read(ref _activeBytes) + Volatile.Read(ref _frozenBytes);
 

@@ -31,9 +31,6 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
 
     public const int KeyBytes = 1 + sizeof(long) + sizeof(ushort);
 
-    /// <summary>Only a part with a single change is larger.</summary>
-    private const int UsualPartBytes = 1 << 20;
-
     public static byte[] NewestKey { get; } = "h"u8.ToArray();
 
     /// <summary>The system record that has the revision of the last Compact call (u64).</summary>
@@ -92,47 +89,13 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
         writer.Complete();
     }
 
-    /// <summary>Stores the row of a new revision at feature level 3.</summary>
-    public static void Put(PartitionStore store, in CommittedEntry entry, RevisionState state, List<HistoryChange> changes)
-    {
-        var parts = changes.Exists(change => change.Size > MaxPartBytes) ? [null] : Divide(changes);
-        for (var part = 0; part < parts.Count; part++)
-            Put(store, entry, KeyOf(state.Revision, part), parts[part], new KeyRevisions(0, state.Revision, parts.Count));
-        PutState(store, entry, state);
-    }
-
-    public static void PutState(PartitionStore store, in CommittedEntry entry, RevisionState state) =>
+    public static void PutState(IRecordWriter store, in CommittedEntry entry, RevisionState state) =>
         store.PutSystem(entry.Version.Index, NewestKey, state.Encode(), new RecordInfo(entry.Revision, 0, IsTombstone: false));
 
-    /// <summary>Stores the row of a new revision below feature level 3.</summary>
-    /// <param name="before">The encoded row of the revision before.</param>
-    public static void PutNewest(PartitionStore store, in CommittedEntry entry, long revision, List<HistoryChange> changes, byte[] before)
+    /// <summary>Moves the newest row to its slot, below feature level 3.</summary>
+    public static void PutInSlot(IRecordWriter store, in CommittedEntry entry, long revision, byte[] row)
     {
         var expiring = new RecordInfo(entry.Revision, (long)(entry.LogTime >> 16) + SlotMs, IsTombstone: false);
-        store.PutSystem(entry.Version.Index, SlotKeyOf(revision - 1), before, expiring with { Revisions = new KeyRevisions(0, revision - 1, 0) });
-        Put(store, entry, NewestKey, changes.Sum(change => (long)change.Size) <= MaxPartBytes ? changes : null, new KeyRevisions(0, revision, 0));
-    }
-
-    private static void Put(PartitionStore store, in CommittedEntry entry, byte[] key, List<HistoryChange>? changes, KeyRevisions revisions)
-    {
-        var row = SpareBuffers.Rent();
-        new HistoryRow(entry.Version.Index, changes).Encode(row);
-        store.PutSystem(entry.Version.Index, key, row.Written, new RecordInfo(entry.Revision, 0, IsTombstone: false) { Revisions = revisions });
-        SpareBuffers.Return(row);
-    }
-
-    private static List<List<HistoryChange>?> Divide(List<HistoryChange> changes)
-    {
-        var parts = new List<List<HistoryChange>?>(1);
-        var (first, bytes) = (0, 0);
-        for (var i = 0; i < changes.Count; bytes += changes[i++].Size)
-        {
-            if (i == first || bytes + changes[i].Size <= UsualPartBytes) continue;
-            parts.Add(changes[first..i]);
-            (first, bytes) = (i, 0);
-        }
-
-        parts.Add(first == 0 ? changes : changes[first..]);
-        return parts;
+        store.PutSystem(entry.Version.Index, SlotKeyOf(revision), row, expiring with { Revisions = new KeyRevisions(0, revision, 0) });
     }
 }

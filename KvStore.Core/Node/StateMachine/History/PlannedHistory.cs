@@ -17,7 +17,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
     private const int MaxAllPreviousBytes = 32 << 20;
 
     private readonly Dictionary<ReadOnlyMemory<byte>, HistoryRecord?> _current = new(KeyComparer.Instance);
-    private readonly List<HistoryChange> _changes = [];
+    private HistoryRowWriter? _row;
     private PlannedRecord? _newest;
     private bool _isRead;
     private int _previousBytes;
@@ -35,39 +35,46 @@ internal sealed class PlannedHistory(PlannedRecords records)
     public bool IsAtLevel3(ReadOnlySpan<byte> key) => Covers(key) && _state is not null;
 
     /// <summary>Notes that the entry may change a key.</summary>
-    /// <param name="stored">Its record, if the caller has read that with <see cref="PreviousRoom"/>.</param>
-    public void Read(byte[] key, PlannedRecord? stored = null)
+    public void Read(byte[] key)
     {
         if (!Covers(key) || _current.ContainsKey(key)) return;
-        stored ??= records.FindStored(key, PreviousRoom);
-        _previousBytes += stored?.Value?.Length ?? 0;
-        _current[key] = stored is null ? null : HistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
+        _current[key] = records.FindUnwritten(key, PreviousRoom) is { } stored ? PreviousOf(stored) : null;
+    }
+
+    /// <summary>Returns a record as the row will keep it. It must have been read with <see cref="PreviousRoom"/>.</summary>
+    public HistoryRecord? PreviousOf(PlannedRecord stored)
+    {
+        _previousBytes += stored.Value?.Length ?? 0;
+        return HistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
     }
 
     /// <summary>Stores a user's record or tombstone, and notes the change if the key has a history.</summary>
     /// <param name="value">It must not change afterwards.</param>
-    public void Put(PartitionStore store, in CommittedEntry entry, byte[] key, byte[]? value, RecordInfo info, bool byLease = false)
+    /// <param name="deleted">The previous record of one of the <see cref="DeletedKeys"/>. Such a key was not <see cref="Read"/> for this change.</param>
+    public void Put(IRecordWriter store, in CommittedEntry entry, byte[] key, byte[]? value, RecordInfo info, bool byLease, HistoryRecord? deleted)
     {
-        var isLive = !info.IsPerishable;
-        if (_current.TryGetValue(key, out var previous) && (isLive || previous is not null))
+        var (isLive, previous) = (!info.IsPerishable, deleted);
+        if ((deleted is not null || _current.TryGetValue(key, out previous)) && (isLive || previous is not null))
         {
             var next = Revision + 1;
             if (isLive) info = info with { Revisions = new KeyRevisions(previous?.CreateRevision ?? next, next, (previous?.Version ?? 0) + 1) };
             var record = new HistoryRecord(info.Revision.ToWire(), info.Revisions.Create, next, info.Revisions.Version, info.Lease, isLive ? value : null);
-            _current[key] = isLive ? record : null;
-            _changes.Add(new HistoryChange(key, record, previous, byLease));
+            if (deleted is null) _current[key] = isLive ? record : null;
+            _row ??= new HistoryRowWriter(entry.Version.Index, hasParts: _state is not null);
+            _row.Add(new HistoryChange(key, record, previous, byLease));
         }
 
         entry.Put(store, key, value, info, byLease);
     }
 
     /// <summary>Writes the row, if a key has changed. Returns the etcd revision after the entry, or 0 if no key has a history.</summary>
-    public long Apply(PartitionStore store, in CommittedEntry entry)
+    public long Apply(IRecordWriter store, in CommittedEntry entry)
     {
         if (!IsEnabled) return 0;
-        if (_changes.Count == 0) return Revision;
-        if (_state is { } state) HistoryRow.Put(store, entry, state with { Revision = Revision + 1 }, _changes);
-        else HistoryRow.PutNewest(store, entry, Revision + 1, _changes, _newest!.Value!);
+        if (_row is null) return Revision;
+        _row.Put(store, entry, Revision + 1);
+        if (_state is { } state) HistoryRow.PutState(store, entry, state with { Revision = Revision + 1 });
+        else HistoryRow.PutInSlot(store, entry, Revision, _newest!.Value!);
         return Revision + 1;
     }
 
