@@ -114,8 +114,15 @@ public sealed class FrameConnection : IDisposable
         var frame = OutgoingQueue.Scratch;
         try
         {
+            ulong offset = 0;
+            if (Checksum != FrameChecksum.Xxh3)
+            {
+                var rest = FrameWriter.WriteStart(frame, type, requestId, body, options);
+                return Outgoing.TryAppend(frame.Written, ref offset, rest);
+            }
+
             FrameWriter.Write(frame, type, requestId, body, options);
-            if (Checksum == FrameChecksum.Xxh3) LegacyChecksum.Seal(frame.From(0));
+            LegacyChecksum.Seal(frame.From(0));
             return Outgoing.TryAppend(frame.Written);
         }
         finally

@@ -55,22 +55,32 @@ public static class FrameWriter
 
     /// <summary>Writes a whole frame with a body that is already encoded.</summary>
     /// <exception cref="WireException">The frame is larger than <see cref="Limits.FrameBytes"/>. Nothing was written.</exception>
-    public static void Write(IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default)
+    public static void Write(IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default) =>
+        Append(output, WriteStart(output, type, requestId, body, options));
+
+    /// <summary>As <see cref="Write"/>, but it does not copy a large body. It returns the bytes that the caller must send behind those it has written.</summary>
+    internal static ReadOnlySpan<byte> WriteStart(
+        IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, scoped in FrameOptions options)
     {
         if (options.Compress && body.Length >= CompressFromBytes)
         {
             var packed = FrameMemory.Rent(LargestUseful(body.Length));
-            var packedLength = Pack(body, packed);
-            if (packedLength > 0) WriteParts(output, type, requestId, packed.AsSpan(0, packedLength), options, FlagsOf(options) | FrameFlags.Compressed);
+            var length = Pack(body, packed);
+            if (length > 0) Append(output, WriteParts(output, type, requestId, packed.AsSpan(0, length), options, FlagsOf(options) | FrameFlags.Compressed));
             FrameMemory.Return(packed);
-            if (packedLength > 0) return;
+            if (length > 0) return [];
         }
 
-        WriteParts(output, type, requestId, body, options, FlagsOf(options));
+        return WriteParts(output, type, requestId, body, options, FlagsOf(options));
     }
 
-    private static void WriteParts(
-        IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options, FrameFlags flags)
+    private static void Append(IBufferWriter<byte> output, ReadOnlySpan<byte> bytes)
+    {
+        if (!bytes.IsEmpty) output.Write(bytes);
+    }
+
+    private static ReadOnlySpan<byte> WriteParts(
+        IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, scoped in FrameOptions options, FrameFlags flags)
     {
         var headSize = Frame.HeaderSize + OptionalBytes(options);
         var length = headSize - Frame.LengthSize + body.Length;
@@ -85,12 +95,12 @@ public static class FrameWriter
             body.CopyTo(span[headSize..]);
             BinaryPrimitives.WriteUInt32LittleEndian(head[4..], Crc32C.Of(span[8..(headSize + body.Length)]));
             output.Advance(headSize + body.Length);
-            return;
+            return [];
         }
 
         BinaryPrimitives.WriteUInt32LittleEndian(head[4..], Crc32C.Append(Crc32C.Of(head[8..]), body));
         output.Advance(headSize);
-        output.Write(body);
+        return body;
     }
 
     private static void WriteHeader(IBufferWriter<byte> output, FrameType type, ulong requestId, in FrameOptions options, FrameFlags flags)

@@ -58,14 +58,16 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
     /// <inheritdoc cref="TryAppend(ReadOnlySpan{byte})"/>
     /// <param name="frame">Copied.</param>
     /// <param name="offset">Where the frame begins, counted in bytes of the connection. Set before any byte of the frame leaves.</param>
-    internal bool TryAppend(ReadOnlySpan<byte> frame, ref ulong offset)
+    /// <param name="rest">The rest of the frame, if it is in two pieces.</param>
+    internal bool TryAppend(ReadOnlySpan<byte> frame, ref ulong offset, ReadOnlySpan<byte> rest = default)
     {
         lock (_gate)
         {
             if (_closed) return false;
             offset = _enqueued;
             Append(frame);
-            Volatile.Write(ref _enqueued, _enqueued + (ulong)frame.Length);
+            Append(rest);
+            Volatile.Write(ref _enqueued, _enqueued + (ulong)(frame.Length + rest.Length));
             if (_flushing) return true;
             if (FlushScope.TryDefer(this, ref _deferredBy)) return true;
 
