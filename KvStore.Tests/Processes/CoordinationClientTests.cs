@@ -155,7 +155,12 @@ internal sealed class CoordinationClientTests
         await using var next = await waiter.WaitAsync(s_patience);
         (held.Lost.IsCancellationRequested, held.Remaining).ShouldBe((true, TimeSpan.Zero));
         next.Fence.ShouldBeGreaterThan(held.Fence);
-        (await watch.NextAsync(2)).ShouldBe(["k Lease was first", "k=second"]);
+
+        // A starved primary hands over to the other survivor. The watch then gets the difference, and must mark it as a gap.
+        var (events, hasGap) = await watch.UntilAsync("k=second");
+        string[] whole = ["k Lease was first", "k=second"];
+        if (!hasGap) events.ShouldBe(whole);
+        else string.Join(", ", events).ShouldBeOneOf(string.Join(", ", whole), "k Unknown was first, k=second", "k=second was first");
     }
 
     private static Task<KvClient> ConnectAsync(KvdCluster cluster, bool isForwarded = false) => KvClient.ConnectAsync(
@@ -183,6 +188,21 @@ internal sealed class CoordinationClientTests
             }
 
             return events;
+        }
+
+        /// <summary>Reads up to the event that begins with a text.</summary>
+        public async Task<(List<string> Events, bool HasGap)> UntilAsync(string last)
+        {
+            var (events, hasGap) = (new List<string>(), false);
+            while (events.Count == 0 || !events[^1].StartsWith(last, StringComparison.Ordinal))
+            {
+                var next = await NextAsync(1);
+                next.ShouldNotBeEmpty("the watch has ended");
+                events.AddRange(next);
+                hasGap |= _updates.Current.Events.Any(change => change.IsGap);
+            }
+
+            return (events, hasGap);
         }
 
         public ValueTask DisposeAsync() => _updates.DisposeAsync();
