@@ -92,7 +92,7 @@ public sealed class PartitionStore : IRecordWriter
 
     internal DeadRanges DeadRanges { get; }
 
-    /// <summary>An entry with more records is worth a memtable of its own (<see cref="Stage"/>). That is 4,096 with the default size of the memtables.</summary>
+    /// <summary>An entry with more records is worth a memtable of its own (<see cref="Stage"/>). By default, that is 4,096.</summary>
     internal long MaxUnstagedRecords => _engine.MemTables.FlushAtBytes / (16 << 10);
 
     /// <summary>The bytes of conflicts and long-lived idempotency ids that were stored since the start.</summary>

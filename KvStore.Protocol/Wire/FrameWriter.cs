@@ -58,7 +58,7 @@ public static class FrameWriter
     public static void Write(IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default) =>
         Append(output, WriteStart(output, type, requestId, body, options));
 
-    /// <summary>As <see cref="Write"/>, but it does not copy a large body. It returns the bytes that the caller must send behind those it has written.</summary>
+    /// <summary>As <see cref="Write"/>, but it does not copy a large body. It returns the bytes that the caller must send next.</summary>
     internal static ReadOnlySpan<byte> WriteStart(
         IBufferWriter<byte> output, FrameType type, ulong requestId, ReadOnlySpan<byte> body, scoped in FrameOptions options)
     {
