@@ -71,13 +71,15 @@ internal sealed class PatternTests
         string[] jobs = [.. Enumerable.Range(10, 20).Select(job => $"{job}")];
         await Task.WhenAll(jobs.Select(Patterns.EnqueueAsync));
         var (claimed, crash) = (new TaskCompletionSource(), new TaskCompletionSource());
-        var failing = Patterns.WorkAsync(_ => claimed.TrySetResult() ? crash.Task : Task.CompletedTask, default);
+        using var shutdown = new CancellationTokenSource();
+        var failing = Patterns.WorkAsync(_ => claimed.TrySetResult() ? crash.Task : Task.CompletedTask, shutdown.Token);
         await claimed.Task.WaitAsync(s_patience);
 
         var done = new ConcurrentQueue<string>();
         using var stop = new CancellationTokenSource();
         var workers = Task.WhenAll(Enumerable.Range(0, 3).Select(_ => Patterns.WorkAsync(HandleAsync, stop.Token)));
         await Eventually.HoldsAsync(() => done.Count == jobs.Length - 1);
+        await shutdown.CancelAsync();
         crash.SetException(new IOException());
         await Should.ThrowAsync<IOException>(failing);
         await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
@@ -90,6 +92,23 @@ internal sealed class PatternTests
             done.Enqueue(job);
             return Task.CompletedTask;
         }
+    }
+
+    [Test]
+    public async Task A_job_that_fails_is_kept_with_its_error_and_delays_no_other()
+    {
+        await Patterns.EnqueueAsync("poison");
+        await Patterns.EnqueueAsync("fine");
+        using var stop = new CancellationTokenSource();
+
+        var worker = Patterns.WorkAsync(job => job == "fine" ? Task.CompletedTask : throw new FormatException("bad job"), stop.Token);
+        await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
+        await stop.CancelAsync();
+
+        await Should.ThrowAsync<OperationCanceledException>(worker);
+        var failed = await Kv.ScanRecordsAsync("shop/{mail}-failed/").ToListAsync();
+        (failed.Count, failed[0].ValueText).ShouldBe((2, "poison"));
+        failed[1].ValueText.ShouldContain("bad job");
     }
 
     [Test]

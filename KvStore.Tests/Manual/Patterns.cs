@@ -31,8 +31,19 @@ internal sealed class Patterns(IKvClient kv)
                     WriteOperation.Check(job.Key, WriteCondition.IfPresent),
                     WriteOperation.Put(claim, "", WriteCondition.IfAbsent) with { Lease = lease.Id });
                 if (!isMine) continue;
-                await handle(job.ValueText);
-                await kv.BatchAsync([WriteOperation.Delete(job.Key), WriteOperation.Delete(claim)], cancellation: stop);
+                List<WriteOperation> end = [WriteOperation.Delete(job.Key), WriteOperation.Delete(claim)];
+                try
+                {
+                    await handle(job.ValueText);
+                }
+                catch (Exception failure) when (!stop.IsCancellationRequested)
+                {
+                    var failed = $"shop/{{mail}}-failed/{Guid.CreateVersion7()}";
+                    end.Add(WriteOperation.Put(failed, job.Value));
+                    end.Add(WriteOperation.Put($"{failed}/error", failure.ToString()));
+                }
+
+                await kv.BatchAsync(end.ToArray(), cancellation: stop);
             }
         }
     }
