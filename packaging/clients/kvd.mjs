@@ -10,6 +10,7 @@ const TRANSIENT = [0, 429, 502, 503, 504];
 const VERDICTS = ["condition_failed", "not_a_number", "lease_gone"];
 /** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
 const POLL_MS = 10_000;
+const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -60,7 +61,8 @@ export class Client {
   #node = 0;
 
   /** @param {string[]} urls @param {{token?: string, timeoutMs?: number}} options */
-  constructor(urls, { token, timeoutMs = 15_000 } = {}) {
+  constructor(urls, options = {}) {
+    const { token, timeoutMs = 15_000 } = only(options, "token", "timeoutMs");
     if (!Array.isArray(urls) || urls.length === 0 || !urls.every(url => /^https?:\/\//.test(url))) {
       throw new TypeError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]');
     }
@@ -82,8 +84,9 @@ export class Client {
    * Returns the new revision.
    * @param {string} key @param {Value} value @param {{ttlMs?: number}} options
    */
-  async put(key, value, { ttlMs } = {}) {
-    return revisionOf(await this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, value));
+  async put(key, value, options = {}) {
+    const { ttlMs } = only(options, "ttlMs");
+    return revisionOf(await this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, checked(value)));
   }
 
   /**
@@ -91,10 +94,11 @@ export class Client {
    * @param {string} key @param {string | null | undefined} revision @param {Value} value
    * @param {{ttlMs?: number}} options
    */
-  async compareAndSet(key, revision, value, { ttlMs } = {}) {
+  async compareAndSet(key, revision, value, options = {}) {
+    const { ttlMs } = only(options, "ttlMs");
     /** @type {Record<string, string>} */
     const condition = revision ? { "If-Match": `"${revision}"` } : { "If-None-Match": "*" };
-    const write = this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, value, condition);
+    const write = this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, checked(value), condition);
     return await unlessConditionFails(write) !== null;
   }
 
@@ -111,7 +115,9 @@ export class Client {
    * returns null.
    * @param {string} key @param {number} by @param {{min?: number, max?: number, ttlMs?: number}} options
    */
-  async add(key, by = 1, { min, max, ttlMs } = {}) {
+  async add(key, by = 1, options = {}) {
+    if (by === null) throw new TypeError("the amount must be a number, not null");
+    const { min, max, ttlMs } = only(options, "min", "max", "ttlMs");
     const reply = await unlessConditionFails(this.#write("POST", "add/", { key, by, min, max, ttl: duration(ttlMs) }));
     return reply && Number(documentsOf(reply)[0].sum);
   }
@@ -129,7 +135,8 @@ export class Client {
    * Yields the records with a prefix, in key order.
    * @param {string} prefix @param {{signal?: AbortSignal}} options
    */
-  async *scan(prefix, { signal } = {}) {
+  async *scan(prefix, options = {}) {
+    const { signal } = only(options, "signal");
     /** @type {string | null} */
     let cursor = null;
     do {
@@ -145,7 +152,8 @@ export class Client {
    * @param {string} prefix @param {{signal?: AbortSignal}} options
    * @returns {AsyncGenerator<Map<string, KvdRecord>>}
    */
-  async *watch(prefix, { signal } = {}) {
+  async *watch(prefix, options = {}) {
+    const { signal } = only(options, "signal");
     let last = null;
     /** @type {Record<string, string>} */
     let headers = {};
@@ -182,12 +190,15 @@ export class Client {
    * @param {(held: {lost: AbortSignal, fence: bigint, check: Record<string, unknown>}) => T | Promise<T>} work
    * @param {{ttlMs?: number, waitMs?: number, signal?: AbortSignal}} options The signal ends the wait.
    */
-  async lock(key, work, { ttlMs = 15_000, waitMs = Infinity, signal } = {}) {
+  async lock(key, work, options = {}) {
+    const { ttlMs = 15_000, waitMs = Infinity, signal } = only(options, "ttlMs", "waitMs", "signal");
     const until = performance.now() + waitMs;
     let held;
-    while (!held) {
-      const pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()));
-      held = await this.#acquire(key, ttlMs, pollMs, signal).catch(error => {
+    for (let pollMs = 0; !held; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
+      held = await this.#acquire(key, ttlMs, pollMs, signal).catch(async error => {
+        if (hasStatus(error, [412]) && await this.#hasPlainRecord(key, signal)) {
+          throw new KvdError(error.code, NOT_A_LOCK, error.status, error.outcome);
+        }
         if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
       });
     }
@@ -196,6 +207,12 @@ export class Client {
     } finally {
       await held.release();
     }
+  }
+
+  /** @param {string} key @param {AbortSignal} [signal] */
+  async #hasPlainRecord(key, signal) {
+    const reply = await this.#request("GET", "keys/", { key, read: "quorum" }, { signal }).catch(() => null);
+    return reply?.status === 200 && !reply.headers.has("Kvd-Lease");
   }
 
   /** @param {string} key @param {number} ttlMs @param {number} waitMs @param {AbortSignal} [signal] */
@@ -301,6 +318,9 @@ async function attempt(url, init, limitMs, signal) {
     signal?.throwIfAborted();
     const cause = /** @type {{cause?: {syscall?: string, code?: string}}} */ (error).cause;
     const message = `${new URL(url).host}: ${cause ?? error}`;
+    if (/CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? "")) {
+      throw new KvdError("unreachable", `${message}. NODE_EXTRA_CA_CERTS must name the output of 'kvctl cluster ca'`);
+    }
     const isUnsent = cause?.code === "ECONNREFUSED" || ["connect", "getaddrinfo"].includes(cause?.syscall ?? "");
     throw isUnsent ? new KvdError("unreachable", message) : new KvdError("connection_lost", message, 0, "unknown");
   } finally {
@@ -325,6 +345,26 @@ function errorOf(reply) {
   return new KvdError("http_error", `status ${reply.status}`, reply.status, reply.status >= 500 ? "unknown" : null);
 }
 
+/**
+ * Refuses options that would be ignored, such as `ttl` for `ttlMs`.
+ * @template T @param {T} options @param {...string} names
+ */
+function only(options, ...names) {
+  if (typeof options !== "object" || options === null || Object.keys(options).some(name => !names.includes(name))) {
+    throw new TypeError(`the options must be an object with no other names than ${names.join(", ")}`);
+  }
+  return options;
+}
+
+/**
+ * Refuses values that fetch would convert to other bytes.
+ * @param {Value} value
+ */
+function checked(value) {
+  if (value instanceof Uint8Array || (typeof value === "string" && !/\p{Surrogate}/u.test(value))) return value;
+  throw new TypeError("a value must be a Uint8Array, or a string without lone surrogates");
+}
+
 /** @param {unknown} error @param {number[]} statuses */
 function hasStatus(error, statuses) {
   return error instanceof KvdError && statuses.includes(error.status);
@@ -347,7 +387,16 @@ function documentsOf(reply) {
 
 /** @param {Reply} reply */
 function recordsOf(reply) {
-  return documentsOf(reply).map(line => new KvdRecord(utf8.decode(bytes(line.key)), bytes(line.value), line.revision));
+  return documentsOf(reply).map(line => new KvdRecord(keyOf(line.key), bytes(line.value), line.revision));
+}
+
+/**
+ * In a key that is not UTF-8, each byte above 127 becomes a lone surrogate, which `encode` turns back into that byte.
+ * @param {{utf8: string} | {base64: string}} field
+ */
+function keyOf(field) {
+  if ("utf8" in field) return field.utf8;
+  return String.fromCharCode(...Array.from(bytes(field), byte => byte < 128 ? byte : 0xdc00 + byte));
 }
 
 /**
@@ -367,7 +416,12 @@ function bytes(field) {
 /** @param {Query} query */
 function encode(query) {
   const given = Object.entries(query).filter(([, value]) => value !== null && value !== undefined);
-  return given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
+  return given.map(([name, value]) => {
+    if (typeof value === "object") throw new TypeError(`the ${name} must not be an object`);
+    const escaped = String(value).replace(/([\udc80-\udcff])|[^\udc80-\udcff]+/gu,
+      (text, byte) => byte ? `%${(byte.charCodeAt(0) - 0xdc00).toString(16)}` : encodeURIComponent(text));
+    return `${name}=${escaped}`;
+  }).join("&");
 }
 
 /** @param {number} [ms] */

@@ -10,6 +10,7 @@ import contextlib
 import http.client
 import json
 import math
+import os
 import random
 import socket
 import ssl
@@ -26,6 +27,7 @@ _TRANSIENT = {0, 429, 502, 503, 504}
 _VERDICTS = {"condition_failed", "not_a_number", "lease_gone"}
 # A node that hangs delays a watch or a lock for this many seconds, plus the time of one attempt.
 _POLL_SECONDS = 10.0
+_NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
 
 
 class KvdError(Exception):
@@ -67,7 +69,7 @@ class _Reply(NamedTuple):
 
 
 class Client:
-    """Is thread-safe: create one in each process. Writes are strong and apply at most once. Reads use a quorum.
+    """Is safe for threads and forks. Writes are strong and apply at most once. Reads use a quorum.
 
     A request tries the nodes in turn for `timeout` seconds, each for a third of that. All durations are in seconds.
     """
@@ -81,6 +83,7 @@ class Client:
         self._tls = ssl.create_default_context(cafile=ca_file)
         self._timeout = timeout
         self._node = 0
+        self._pid = os.getpid()
         self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in urls]
 
     def get(self, key: str) -> Record | None:
@@ -158,24 +161,35 @@ class Client:
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:
         """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`."""
         until = time.monotonic() + wait
+        poll = 0.0
         while True:
             try:
-                poll = max(0, min(_POLL_SECONDS, until - time.monotonic()))
                 query = {"key": key, "ttl": _duration(ttl)}
                 # After a lost response, the lock of that attempt blocks the next until its time to live ends.
                 reply = self._request("POST", "locks/", query, body=socket.gethostname().encode(), wait=poll)
                 return Lock(self, key, ttl, reply)
             except KvdError as error:
+                if error.status == 412 and self._has_plain_record(key):
+                    raise KvdError(error.code, _NOT_A_LOCK, error.status, error.outcome) from None
                 if error.status not in _TRANSIENT | {409, 412} or time.monotonic() >= until:
                     raise
+            poll = max(0, min(_POLL_SECONDS, until - time.monotonic()))
 
     def close(self) -> None:
         """Closes the idle connections."""
         for node in range(len(self._urls)):
             self._close_idle(node)
 
+    def _has_plain_record(self, key: str) -> bool:
+        with contextlib.suppress(KvdError):
+            reply = self._request("GET", "keys/", {"key": key, "read": "quorum"})
+            return reply.status == 200 and "Kvd-Lease" not in reply.headers
+        return False
+
     def _write(self, method: str, path: str, query: Mapping[str, object], body: str | bytes = b"",
                headers: Mapping[str, str] | None = None) -> _Reply:
+        if not isinstance(body, (str, bytes, bytearray)):
+            raise TypeError(f"a value must be str or bytes, not {type(body).__name__}")
         headers = {**(headers or {}), "Idempotency-Key": str(uuid.uuid4())}
         return self._request(method, path, query, headers, body.encode() if isinstance(body, str) else body)
 
@@ -230,6 +244,10 @@ class Client:
         raise _error(reply)
 
     def _connection(self, node: int, timeout: float) -> http.client.HTTPConnection:
+        if self._pid != os.getpid():
+            # After a fork, the parent still uses these sockets, so a reply could reach the wrong process.
+            self._idle = [[] for _ in self._urls]
+            self._pid = os.getpid()
         with contextlib.suppress(IndexError):
             return self._idle[node].pop()
         url = self._urls[node]

@@ -42,6 +42,8 @@ internal static class LockRoutes
         var wait = request.Get(s_wait) ?? TimeSpan.Zero;
         if (await TryAcquireAsync(request) is { } held) return held;
         if (wait > TimeSpan.Zero && await WaitAsync(request, wait) is { } later) return later;
+        if (await request.Calls.GetAsync(request.Key, ReadConsistency.Local) is { Found: true, Lease: 0 })
+            throw new KvException(KvError.ConditionFailed, "the key has a record that is not a lock") { Advice = "use another key, or delete the record" };
         throw new KvException(KvError.ConditionFailed, "the lock is held")
         {
             Advice = "wait for it, as with wait=30s. GET /v1/keys/KEY shows its holder",

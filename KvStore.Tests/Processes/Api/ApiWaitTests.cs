@@ -91,6 +91,14 @@ internal sealed class ApiWaitTests
     }
 
     [Test]
+    public async Task A_lock_on_a_record_without_a_lease_names_that_cause()
+    {
+        (await _api.SendAsync("PUT /v1/keys/plain", "v")).Expect(200);
+
+        (await _api.SendAsync("POST /v1/locks/plain")).Expect(412)["message"].ShouldContain("a record that is not a lock");
+    }
+
+    [Test]
     public async Task A_lock_has_one_holder_and_passes_to_a_waiter_with_a_greater_fence()
     {
         using var other = _cluster.Client(node: 1);

@@ -66,7 +66,7 @@ internal sealed class ClientLanguageTests
 
     [Test]
     public void A_scenario_passes_although_the_first_URL_is_dead(
-        [Values("python3", "node")] string language, [Values("data", "locks")] string scenario)
+        [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
     {
         using var program = Run(language, scenario, $"{scenario}/{language}/", KvdBinary.FreePort());
         OutputOf(program);

@@ -75,6 +75,24 @@ async function locks() {
   assert.equal((await kv.get(`${key}runs`)).text, "1");
 }
 
+async function mistakes() {
+  const key = `${prefix}k`;
+  await kv.put(key, "1");
+  const calls = [
+    kv.put(key, "v", { ttl: 500 }), kv.put(key, "v", 500), kv.put(key, { a: 1 }), kv.put(key), kv.put(key, "\ud800"),
+    kv.put({}, "v"), kv.add(key, -1, 0), kv.add(key, { min: 0 }), kv.lock(key, assert.fail, { wait: 200 }),
+  ];
+  await Promise.all(calls.map(call => assert.rejects(call, TypeError)));
+  await assert.rejects(kv.lock(key, assert.fail), { code: "condition_failed", message: /not a lock/ });
+  const distrusting = new Client([urls[1].replace("http", "https")], { timeoutMs: 3000 });
+  await assert.rejects(distrusting.put(key, "v"), { outcome: "not_applied", message: /NODE_EXTRA_CA_CERTS/ });
+  assert.equal((await kv.get(key)).text, "1");
+
+  const keys = [`${prefix}odd/\u{1f4a9}`, `${prefix}odd/\udcff`];
+  for (const odd of keys) await kv.put(odd, "\u{1f4a9}");
+  assert.deepEqual([...(await kv.watch(`${prefix}odd/`).next()).value.keys()], keys);
+}
+
 async function outage() {
   const impatient = new Client(urls, { timeoutMs: 500 });
   await impatient.lock(prefix, async held => {
@@ -84,4 +102,4 @@ async function outage() {
   }, { ttlMs: 3000 });
 }
 
-await { orders, data, locks, outage }[scenario]();
+await { orders, data, locks, mistakes, outage }[scenario]();

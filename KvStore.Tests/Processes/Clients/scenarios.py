@@ -1,5 +1,6 @@
 """The scenarios of ClientLanguageTests. Arguments: the scenario, a key prefix, and the URLs."""
 
+import os
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -76,6 +77,26 @@ def locks():
         assert not kv.batch([second.check, {"op": "add", "key": key + "runs"}])
         second.lost.wait()
     assert kv.get(key + "runs").text == "1"
+
+
+def mistakes():
+    for number in range(3):
+        kv.put(f"{prefix}{number}", str(number))
+    children = []
+    for number in range(3):
+        children.append(os.fork())
+        if children[-1] == 0:
+            os._exit(any(kv.get(f"{prefix}{number}").text != str(number) for _ in range(100)))
+    assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
+
+    for value in None, 5, {"a": "b"}:
+        try:
+            kv.put(prefix + "0", value)
+        except TypeError:
+            continue
+        raise AssertionError(value)
+    assert failure(lambda: kv.lock(prefix + "0")) == ("condition_failed", "not_applied")
+    assert kv.get(prefix + "0").text == "0"
 
 
 def outage():
