@@ -68,6 +68,26 @@ internal sealed class UpgradeTests
         for (var member = 1; member <= 3; member++) (cluster.World.NowNs - wasReadyNs[member]).ShouldBeLessThan(GraceNs, $"{member}: {cluster.Told}");
     }
 
+    /// <summary>The member is up before its first report arrives. After a quick restart, the others still have the report of its older release.</summary>
+    [Test]
+    public void Finalizing_right_after_the_last_restart_succeeds([Values(0, 3)] int downSeconds, [Range(1, 6)] int seed)
+    {
+        using var cluster = new SimCluster((ulong)seed, 3, 16, s_old with { TrialHourMs = 3_600_000 }).Led(5 * Second);
+        cluster.Options = cluster.Options with { FeatureLevel = 2 };
+        foreach (var node in Enumerable.Range(seed, 3).Select(turn => 1 + (turn % 3)))
+        {
+            cluster.World.RunFor(5 * Second);
+            cluster.Kill(node);
+            cluster.World.RunFor(downSeconds * Second);
+            cluster.Restart(node);
+        }
+
+        bool AllAreUp() => cluster.Running.All(node => cluster.Running.All(other => node.IsAlive(other.Self)));
+        cluster.World.RunUntil(AllAreUp, 5 * Second).ShouldBeTrue(cluster.Told);
+        cluster.Await(cluster.SendChange(1, new ChangeRequest.FinalizeUpgrade())).Error.ShouldBeNull(cluster.Told);
+        cluster.World.RunUntil(() => LevelOf(cluster).Number == 2, 2 * Second).ShouldBeTrue(cluster.Told);
+    }
+
     private static void Upgrade(SimCluster cluster, int node)
     {
         cluster.Options = s_old with { FeatureLevel = 2 };

@@ -28,8 +28,8 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>The partitions of the last list that the <see cref="LeaderTable"/> has applied. Only there can the table name this peer.</summary>
     public ImmutableArray<ushort> AppliedClaims { get; set; } = [];
 
-    /// <summary>The peer's boot number, or 0 before its first heartbeat.</summary>
-    public ulong Boot { get; set; }
+    /// <summary>The peer's boot number, or 0 before its first heartbeat. Any thread.</summary>
+    public ulong Boot { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Whether the peer counts as alive. Any thread.</summary>
     public bool Alive { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }

@@ -66,6 +66,13 @@ internal sealed class HealthReporter(
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
     public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
 
+    /// <summary>
+    /// Whether a member has not reported since its start or since this node's. The <see cref="View"/> then shows it as down, or with the release that it ran
+    /// before. Any thread.
+    /// </summary>
+    public bool AwaitsReport =>
+        heartbeats.Peers.Any(peer => peer.Alive ? peer.Report?.BootId != peer.Boot : !heartbeats.KnowsWhoIsDown && watermarks.Knows(peer.Id));
+
     public void Register(NodeServices services)
     {
         services.EveryHeartbeat(Refresh);

@@ -20,7 +20,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 internal sealed class RoutedChange(Coordinator coordinator, in RequestContext context, ChangeRequest change, ReadOnlySpan<byte> body)
     : RoutedEntry(coordinator, context, FrameType.ChangeTopology, body, TopologyRecord.Partition), IBarrierCompletion
 {
-    /// <summary>How long a change waits for leaders, and for members that do not act on the last one yet: their disks may be full.</summary>
+    /// <summary>How long a change waits for leaders, for reports, and for members that do not act on the last one yet: their disks may be full.</summary>
     public const long TimeoutNs = 2_000_000_000;
 
     private const long LookAgainNs = 20_000_000;
@@ -85,9 +85,12 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
         var (topology, revision) = TopologyRecord.Read(store) ?? (Coordinator.ThisNode.Topology, Revision.None);
         if (topology.Version < Coordinator.ThisNode.Topology.Version) topology = Coordinator.ThisNode.Topology;
 
+        // This comes before the view, which must contain a report that arrives in between.
+        var awaitsReport = Coordinator.Health.AwaitsReport;
+
         // Only a leader is sure to know the newest voters. So a member may rejoin only when other nodes lead its partitions.
         var view = Coordinator.Health.View(topology, gone: (change as ChangeRequest.Replace)?.By.Address);
-        if ((!view.IsCurrent || view.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < TimeoutNs)
+        if ((awaitsReport || !view.IsCurrent || view.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < TimeoutNs)
         {
             Coordinator.ThisNode.Scheduler.PostAfter(LookAgainNs, new WorkItem(() => Coordinator.Route(this)));
             return;
