@@ -170,6 +170,18 @@ internal sealed class ConfigurationFilesTests
     }
 
     [Test]
+    public async Task An_emptied_file_is_saved_only_with_force()
+    {
+        await _client.PutAsync(_prefix + "k", "80\n");
+        var refused = await EditAsync(": >");
+        (refused.Code, (await StoredAsync())[0].ValueText).ShouldBe((2, "80\n"));
+        refused.Error.ShouldContain("the file is empty");
+        refused.Error.ShouldNotContain("your text");
+        (await RunAsync(new() { ["EDITOR"] = ": >" }, "edit", _prefix + "k", "--force")).Code.ShouldBe(0);
+        (await StoredAsync())[0].ValueText.ShouldBe("");
+    }
+
+    [Test]
     public async Task The_recipe_renders_only_valid_files_and_reloads_after_each()
     {
         await File.WriteAllTextAsync($"{_folder}/render", new HowTo("keep-configuration-in-git.md")["/usr/local/bin/render"]);

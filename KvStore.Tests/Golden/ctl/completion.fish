@@ -148,7 +148,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from sync' -l diff -d 'show the cha
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l format -x -a 'dotenv env' -d 'for a file: env (default) or dotenv, as for import'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l yes -d 'do not ask on a terminal before keys are deleted'
 complete -c kvctl -n '__fish_seen_subcommand_from edit' -a '(__kvctl_ask keys)'
-complete -c kvctl -n '__fish_seen_subcommand_from edit' -l force -d 'save broken JSON over valid JSON without a question'
+complete -c kvctl -n '__fish_seen_subcommand_from edit' -l force -d 'save an emptied file or broken JSON without a question'
 complete -c kvctl -n '__fish_seen_subcommand_from edit' -l diff -d 'show the changed lines of the values even without a terminal'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a show -d 'list who changed a key, when, and to what'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a list -d 'list the prefixes that have a history'

@@ -302,7 +302,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'edit') asks=keys offers=(
-            '--force:save broken JSON over valid JSON without a question'
+            '--force:save an emptied file or broken JSON without a question'
             '--diff:show the changed lines of the values even without a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'

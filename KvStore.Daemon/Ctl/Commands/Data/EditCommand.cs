@@ -18,7 +18,7 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 internal sealed class EditCommand : CtlCommand
 {
     private readonly Argument<string> _key = Parameters.Name("KEY", "key to edit or create");
-    private readonly Option<bool> _force = Parameters.Flag("--force", "save broken JSON over valid JSON without a question");
+    private readonly Option<bool> _force = Parameters.Flag("--force", "save an emptied file or broken JSON without a question");
     private readonly PlanOptions _plan = new();
 
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
@@ -27,6 +27,8 @@ internal sealed class EditCommand : CtlCommand
         Options.Add(_force);
         Options.Add(_plan.Diff);
     }
+
+    private static ReadOnlySpan<byte> Blanks => " \t\r\n"u8;
 
     public override string Details =>
         "It runs VISUAL, EDITOR or vi. The record keeps its expiry, and the presence or absence of a final line feed. "
@@ -52,7 +54,7 @@ internal sealed class EditCommand : CtlCommand
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
             var edited = await EditAsync(path, context);
             var value = WithEndOf(stored.Value.Span, edited);
-            if (!parse.GetValue(_force)) await CheckJsonAsync(stored.Value, value, context);
+            if (!parse.GetValue(_force) && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
             var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
             if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
                 await new PlanWriter([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
@@ -60,7 +62,7 @@ internal sealed class EditCommand : CtlCommand
         }
         finally
         {
-            if (!isSaved && Differs(path, stored.Value.Span)) context.Say($"kvctl: your text is in {path}");
+            if (!isSaved && HasOtherText(path, stored.Value.Span)) context.Say($"kvctl: your text is in {path}");
             else directory.Delete(recursive: true);
         }
 
@@ -69,8 +71,8 @@ internal sealed class EditCommand : CtlCommand
         return ExitCode.Done;
     }
 
-    private static bool Differs(string path, ReadOnlySpan<byte> value) =>
-        File.Exists(path) && (new FileInfo(path).Length != value.Length || !value.SequenceEqual(InputFile.ReadBytes(path)));
+    private static bool HasOtherText(string path, ReadOnlySpan<byte> value) =>
+        new FileInfo(path) is { Exists: true, Length: > 0 and var length } && (length != value.Length || !value.SequenceEqual(InputFile.ReadBytes(path)));
 
     /// <summary>The shell reads the variable, which may have options. It gets the path as an argument, never as code.</summary>
     private static async Task<byte[]> EditAsync(string path, CtlContext context)
@@ -94,14 +96,21 @@ internal sealed class EditCommand : CtlCommand
 
     private static int EndOf(ReadOnlySpan<byte> text) => text.EndsWith("\r\n"u8) ? 2 : text.EndsWith("\n"u8) ? 1 : 0;
 
-    /// <summary>A number or a quoted word is rarely meant as JSON, so only objects and arrays are protected.</summary>
-    private static async Task CheckJsonAsync(ReadOnlyMemory<byte> before, byte[] after, CtlContext context)
+    /// <summary>
+    /// In git and kubectl, people empty the file to cancel. A number or a quoted word is rarely meant as JSON, so only objects and arrays are protected.
+    /// </summary>
+    private static string? MistakeIn(byte[] after, ReadOnlyMemory<byte> before)
     {
-        if (before.Span.TrimEnd(" \t\r\n"u8) is not [.., (byte)'}' or (byte)']'] || BrokenLineOf(before) is not null) return;
-        if (BrokenLineOf(after) is not { } line) return;
-        if (context.Streams is not { InIsTerminal: true, ErrorIsTerminal: true })
-            throw new UsageException($"the value was valid JSON, and now has an error in line {line}: correct it, or give --force");
-        await Confirmation.AskAsync(context, $"The value was valid JSON, and now has an error in line {line}. Save it anyway?");
+        var trimmed = before.Span.TrimEnd(Blanks);
+        if (!trimmed.IsEmpty && after.AsSpan().TrimEnd(Blanks).IsEmpty) return "file is empty";
+        if (trimmed is not [.., (byte)'}' or (byte)']'] || BrokenLineOf(before) is not null) return null;
+        return BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
+    }
+
+    private static async Task ConfirmAsync(string mistake, CtlContext context)
+    {
+        if (context.Streams is not { InIsTerminal: true, ErrorIsTerminal: true }) throw new UsageException($"the {mistake}: correct it, or give --force");
+        await Confirmation.AskAsync(context, $"The {mistake}. Save it anyway?");
     }
 
     private static long? BrokenLineOf(ReadOnlyMemory<byte> text)
