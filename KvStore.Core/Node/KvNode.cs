@@ -372,6 +372,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             Hlc = new HybridClock(time, self),
             Scheduler = seams.Scheduler,
             ColdReads = new WorkerPool(seams.Scheduler, "cold-reads", threads: 2),
+            LargeEntries = new WorkerPool(seams.Scheduler, "large-entries", threads: 1),
             ClientReads = new WorkerPool(seams.Scheduler, "client-reads", ClientReadThreads),
             LargeReads = new WorkerPool(seams.Scheduler, "large-reads", threads: 1),
             Scans = new WorkerPool(seams.Scheduler, "scans", options.Shards),
@@ -422,7 +423,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 
         _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);
-        _services.Own(Coordinator.Exports, _context.LogReads, _context.LongScans);
+        _services.Own(Coordinator.Exports, _context.LogReads, _context.LongScans, _context.LargeEntries);
     }
 
     private void FlushAll()

@@ -15,6 +15,7 @@ internal static class BareNode
         Hlc = null!,
         Scheduler = scheduler!,
         ColdReads = null!,
+        LargeEntries = null!,
         ClientReads = null!,
         LargeReads = null!,
         Scans = null!,

@@ -219,7 +219,9 @@ internal sealed class ApplyQueue(
     }
 
     /// <summary>This only brings the blocks into the cache. The records may change again before the entry is applied.</summary>
-    private void ReadAhead(EntryRecords records, int bytes) => Context.ColdReads.TryPost(store.Id, bytes, () => records.Read(store));
+    private void ReadAhead(EntryRecords records, int bytes) => PoolFor(records).TryPost(store.Id, bytes, () => records.Read(store));
+
+    private WorkerPool PoolFor(EntryRecords records) => records.IsLarge ? Context.LargeEntries : Context.ColdReads;
 
     private void Park(EntryRecords records)
     {
@@ -227,7 +229,7 @@ internal sealed class ApplyQueue(
         ReadHead(records, raft.Log.TermAt(records.Index));
     }
 
-    private void ReadHead(EntryRecords records, Term term) => Context.ColdReads.Post(store.Id, () =>
+    private void ReadHead(EntryRecords records, Term term) => PoolFor(records).Post(store.Id, () =>
     {
         records.Read(store);
         if (records is { Corruption: null, MustReadAgain: false }) records.Stage(store, term);

@@ -37,6 +37,9 @@ internal sealed class NodeContext
     /// <summary>Runs the shards' table reads, in order per partition.</summary>
     public required WorkerPool ColdReads { get; init; }
 
+    /// <summary>Reads and stages the deletions of large ranges. A thread of <see cref="ColdReads"/> serves many partitions, which would all wait.</summary>
+    public required WorkerPool LargeEntries { get; init; }
+
     /// <summary>Runs clients' gets that need the disk. They have their own threads, so that they do not delay entries that wait to be applied.</summary>
     public required WorkerPool ClientReads { get; init; }
 

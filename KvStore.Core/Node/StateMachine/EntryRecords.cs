@@ -31,6 +31,9 @@ internal abstract class EntryRecords(LogIndex index)
     /// <summary>The history policies, if the entry depends on them.</summary>
     public HistoryPolicies? Policies { get; private set; }
 
+    /// <summary>Whether the entry may change so many records that the reads of other partitions must not wait behind it.</summary>
+    public bool IsLarge { get; protected init; }
+
     /// <summary>Reads the records as of the applied state. Blocks on the disk.</summary>
     public void Read(PartitionStore store)
     {

@@ -1,5 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
@@ -23,7 +24,11 @@ internal sealed class WriteRecords : EntryRecords
         if (header.HasId) _id = IdempotencyTable.KeyOf(EntryId.Read(payload).Id, stackalloc byte[IdempotencyTable.MaxKeyBytes]).ToArray();
         var keys = new List<byte[]?>();
         foreach (var operation in EntryOperations.Of(payload))
+        {
             keys.Add(WriteEntry.DependsOnRecord(operation, isAwaited || header.HasId) ? operation.Key.ToArray() : null);
+            IsLarge |= operation.Kind == WriteOperationView.DeleteRange;
+        }
+
         _keys = [.. keys];
         _found = new RecordInfo?[_keys.Length];
     }

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.Etcd.EtcdClient;
@@ -34,6 +35,27 @@ internal sealed class LargeCallTests
         // A client of release 0.2.0 takes only whole revisions.
         etcd.History("d/000*", before + 1).Changes.Count.ShouldBe(10);
         etcd.History("d*", before + 1).Oldest.ShouldBe(before + 2);
+    }
+
+    [Test]
+    public void A_large_deletion_delays_no_other_partition_that_needs_the_disk()
+    {
+        using var etcd = new EtcdCluster(SimCluster.SmallOptions with { BlockCacheBytes = 0 });
+        var cluster = etcd.Cluster;
+        var keys = Enumerable.Range(0, 50).Select(n => $"k{n}").Where(key => cluster.PartitionOf(key) != cluster.PartitionOf("{etcd}"));
+        var revisions = keys.ToDictionary(key => key, key => cluster.Await(cluster.Put(1, key, "old")).Written.Revision);
+        etcd.Write(Enumerable.Range(0, 1_100).Select(n => $"d/{n}"));
+        foreach (var node in cluster.Running) node.Storage.RequestFlush();
+        etcd.RunFor(1);
+
+        var isDeleting = true;
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => isDeleting && lane == "large-entries-0";
+        var deletion = cluster.Send(1, FrameType.EtcdWrite, new EtcdCall { DeleteRange = Delete("d/*") }.ToByteArray());
+        foreach (var (key, revision) in revisions)
+            cluster.Await(cluster.Put(1, key, "new", condition: WriteCondition.IfRevision(revision))).Type.ShouldBe(FrameType.WriteReply);
+        deletion.IsDone.ShouldBeFalse();
+        isDeleting = false;
+        DeleteRangeResponse.Parser.ParseFrom(CallReply.Decode(cluster.BodyOf(deletion)).Span).Deleted.ShouldBe(1_100);
     }
 
     [Test]

@@ -15,7 +15,7 @@ internal sealed class DiskFaults(SimCluster cluster)
 
     private const string HeartbeatLane = "heartbeat";
     private static readonly string[] Lanes =
-        ["wal", "wal-supply", "flush", "compaction-0", "compaction-1", "cold-reads-0", "cold-reads-1", "catch-up", "scrub"];
+        ["wal", "wal-supply", "flush", "compaction-0", "compaction-1", "cold-reads-0", "cold-reads-1", "large-entries-0", "catch-up", "scrub"];
     private readonly List<Trouble> _active = [];
 
     /// <summary>A fault of a disk, and what is left of it.</summary>
