@@ -95,7 +95,9 @@ internal sealed class PatroniTests
     private (PatroniMember Primary, PatroniMember Replica) Bootstrap(string store)
     {
         foreach (var member in _members) member.Start(store);
-        Await(() => _members.Any(member => member.IsStreaming));
+
+        // PostgreSQL streams before Patroni ends its bootstrap, and until then Patroni can miss a change of the configuration.
+        Await(() => _members.Any(member => member.IsStreaming && member.Log.Contains("a secondary, and following a leader")));
         return (_members.Single(member => member.IsPrimary), _members.Single(member => !member.IsPrimary));
     }
 
