@@ -77,22 +77,32 @@ internal sealed class BrowserTab : IAsyncDisposable
         async () => (await TextsAsync(selector)).Any(shown => shown.Contains(text, StringComparison.Ordinal)), $"{selector} mentions {text}");
 
     /// <summary>Clicks the first visible and enabled element that the selector matches and that contains the text, as soon as there is one.</summary>
-    public async Task ClickAsync(string selector, string text = "")
+    /// <remarks>The page may move or replace the element before the mouse arrives. The page does not get such a click, and this method repeats it.</remarks>
+    public Task ClickAsync(string selector, string text = "")
     {
-        double[]? point = null;
         var locate = $$"""
             (element => {
               if (!element) return null;
+              const click = window.pendingClick = new AbortController();
+              const intercept = event => {
+                if (element.contains(event.target)) return event.type === 'click' && click.abort('hit');
+                event.preventDefault();
+                event.stopImmediatePropagation();
+              };
+              for (const type of ['mousedown', 'mouseup', 'click']) addEventListener(type, intercept, { capture: true, signal: click.signal });
               element.scrollIntoView({ block: 'nearest' });
               const box = element.getClientRects()[0];
               return [box.x + box.width / 2, box.y + box.height / 2];
             })({{Visible(selector)}}.find(element => !element.disabled && element.textContent.includes({{Quote(text)}})))
             """;
-        await WaitAsync(async () => (point = await EvaluateAsync<double[]?>(locate)) is not null, $"{selector} can be clicked");
-        foreach (var type in (string[])["mousePressed", "mouseReleased"])
+        return WaitAsync(TryClickAsync, $"{selector} can be clicked");
+
+        async Task<bool> TryClickAsync()
         {
-            JsonObject click = new() { ["type"] = type, ["x"] = point![0], ["y"] = point[1], ["button"] = "left", ["clickCount"] = 1 };
-            await CallAsync("Input.dispatchMouseEvent", click);
+            if (await EvaluateAsync<double[]?>(locate) is not [var x, var y]) return false;
+            foreach (var type in (string[])["mousePressed", "mouseReleased"])
+                await CallAsync("Input.dispatchMouseEvent", new() { ["type"] = type, ["x"] = x, ["y"] = y, ["button"] = "left", ["clickCount"] = 1 });
+            return await EvaluateAsync<bool>("pendingClick.abort(), pendingClick.signal.reason === 'hit'");
         }
     }
 

@@ -291,6 +291,28 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
+    public async Task The_history_appears_with_its_first_diff_so_that_its_buttons_do_not_move()
+    {
+        _cluster.Done("history", "enable", "steady/");
+        await PutAsync("steady/k", "old");
+        await PutAsync("steady/k", "new");
+        await using var tab = await SignInAsync("#keys?prefix=steady/");
+        await tab.EvaluateAsync<object>("new MutationObserver(() => window.first ??= recorded.innerText || null).observe(recorded, { childList: true })");
+        await tab.ClickAsync(Names, "k");
+        await tab.WaitForAsync("window.first");
+        (await tab.EvaluateAsync<string>("first")).ShouldContain("+ new");
+    }
+
+    [Test]
+    public async Task A_click_of_these_tests_reaches_a_button_that_moves_and_nothing_else()
+    {
+        await using var tab = await SignInAsync("#keys?key=shop/1");
+        await tab.EvaluateAsync<object>("void (edit.scrollIntoView = () => queueMicrotask(() => actions.style.direction = 'rtl'))");
+        await tab.ClickAsync("#edit");
+        (await tab.EvaluateAsync<string>("[...document.querySelectorAll('dialog[open]')].map(dialog => dialog.id).join()")).ShouldBe("editor");
+    }
+
+    [Test]
     public async Task A_search_finds_names_in_folders_and_a_deleted_key_returns()
     {
         _cluster.Done("history", "enable", "find/");

@@ -46,7 +46,10 @@ const rowOf = (record, change, before, isOpen) => {
     isCurrent ? make('small', { class: 'tag' }, 'current') : mayRestore ? restore : ''));
 
   // A thousand diffs would take seconds, so each is made when it is opened.
-  row.addEventListener('toggle', () => row.append(make('div', {}, ...detailsOf(change, before))), { once: true });
+  // An open row gets its diff now, because the toggle event comes later, and would move the buttons below.
+  const fill = () => row.append(make('div', {}, ...detailsOf(change, before)));
+  if (isOpen) fill();
+  else row.addEventListener('toggle', fill, { once: true });
   row.open = isOpen;
   return row;
 };

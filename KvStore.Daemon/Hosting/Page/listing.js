@@ -141,6 +141,7 @@ export const showListing = (open, key, isLive) => {
 };
 
 const turnTo = next => {
+  clearTimeout(typing);
   [cursors, page] = [next, null];
   startFollowing();
 };
