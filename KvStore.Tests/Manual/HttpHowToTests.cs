@@ -227,7 +227,9 @@ internal sealed class HttpHowToTests
         await using var tab = await browser.OpenAsync(Localized($"https://host1:7402/#keys?key={key}"));
         if (token is not null)
         {
-            await tab.ClickAsync("#session");
+            // The token anybody does not allow this key, so the page asks for another one.
+            await tab.ShowsAsync("#sign-in h2", "Sign in");
+            (await tab.TextsAsync("#sign-in-problem")).ShouldAllBe(text => text.Length == 0);
             await tab.FillAsync("#secret", token.Trim());
             await tab.PressAsync("Enter");
         }
@@ -241,6 +243,10 @@ internal sealed class HttpHowToTests
         await tab.ShowsAsync("#value", "third");
         await tab.ClickAsync("#status-tab");
         await tab.MentionsAsync("#nodes", "n3");
+        await tab.ShowsAsync("#session", token is null ? "Sign in" : "Sign out");
+        if (token is not null) return;
+        await tab.ClickAsync("#session");
+        await tab.ShowsAsync("#sign-in h2", "Sign in");
     }
 
     private ProcessResult Operate(params string[] words) => KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, words);

@@ -10,7 +10,10 @@ let secret = null;
 
 export const useSecret = value => { secret = value; };
 
-/** Receives `unauthorized` when a node refuses the secret, which happens once its token is revoked or has expired. */
+/** Without a secret, the page may still have an identity, such as the token `anybody`. */
+export const hasSecret = () => secret !== null;
+
+/** Receives `unauthorized` when a request needs a secret, or a node refuses it because its token is revoked or has expired. */
 export const events = new EventTarget();
 
 /** The status is 0 if there was no answer. */

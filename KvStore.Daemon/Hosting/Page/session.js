@@ -1,5 +1,5 @@
 // Signs in and out, and knows what the token allows.
-import { events, useSecret, whoami } from './api.js';
+import { events, hasSecret, useSecret, whoami } from './api.js';
 import { $, make, prose, show } from './dom.js';
 import { pause } from './follow.js';
 
@@ -21,7 +21,7 @@ const begin = identity => {
   Object.assign(session, { isKnown: true, needsSignIn: false, identity });
   const { token, role, node, secured } = identity ?? {};
   if (identity) show($('identity'), secured ? token ?? 'no token' : 'open cluster', make('span', {}, `${secured ? ` (${role})` : ''} on ${node}`));
-  show($('session'), token ? 'Sign out' : 'Sign in');
+  show($('session'), hasSecret() ? 'Sign out' : 'Sign in');
   $('session').hidden = !secured;
 
   // A link cannot send the token.
@@ -63,8 +63,8 @@ export const startSession = async changed => {
   $('sign-in-form').addEventListener('submit', signIn);
 
   // A reload discards the secret, and everything that was read with it.
-  $('session').addEventListener('click', () => session.identity.token ? location.reload() : askForToken(''));
-  events.addEventListener('unauthorized', () => askForToken(session.identity?.token ? 'The token was revoked, or has expired.' : ''));
+  $('session').addEventListener('click', () => hasSecret() ? location.reload() : askForToken(''));
+  events.addEventListener('unauthorized', () => askForToken(hasSecret() ? 'The token was revoked, or has expired.' : ''));
   while (!session.isKnown && !session.needsSignIn) {
     try {
       begin(await whoami());
