@@ -10,6 +10,7 @@ public interface IPeerListener
     void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body);
 
     /// <summary>A lane to a peer came up, or went down with whatever was in flight on it.</summary>
+    /// <remarks>The end of a connection may be reported after the start of the next. Only <see cref="IPeerTransport.IsUp"/> tells the state.</remarks>
     void OnPeerLane(NodeId peer, PeerLane lane, bool up);
 
     /// <summary>A peer is stopping. The requests that it has not answered have no effect.</summary>

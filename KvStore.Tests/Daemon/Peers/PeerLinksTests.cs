@@ -54,7 +54,7 @@ public sealed class PeerLinksTests
         foreach (var node in left) node.Links.Adopt(FileOf(third));
         left[0].Links.TrySend(three[1].Member.Id, PeerLane.Log, PeerFrame.Status, 8, "for your clients"u8).ShouldBeTrue();
         Eventually.Holds(() => three[1].Heard.ContainsKey((left[0].Member.Id, 8)));
-        Eventually.Holds(() => three[1].Up.IsEmpty, TimeSpan.FromSeconds(20));
+        Eventually.Holds(() => three[1].Up.Count == 0, TimeSpan.FromSeconds(20));
         Eventually.Holds(() => left.All(node => node.Refused > 0 || node == three[0]));
         three[1].Up.ShouldBeEmpty();
         left.Any(node => node.Links.TrySend(three[1].Member.Id, PeerLane.Control, PeerFrame.Status, 0, default)).ShouldBeFalse();
@@ -95,6 +95,9 @@ public sealed class PeerLinksTests
         private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         private readonly CancellationTokenSource _stop = new();
         private readonly EventLoops _loops = new(1, e => throw e);
+
+        /// <summary>For each lane, how often it came up minus how often it went down. This does not depend on the order of the reports.</summary>
+        private readonly ConcurrentDictionary<(NodeId, PeerLane), int> _connections = [];
         private PeerLinks? _links;
         private int _ups;
         private int _refused;
@@ -110,7 +113,7 @@ public sealed class PeerLinksTests
 
         public PeerLinks Links => _links!;
 
-        public ConcurrentDictionary<(NodeId, PeerLane), bool> Up { get; } = [];
+        public List<(NodeId, PeerLane)> Up => [.. _connections.Where(lane => lane.Value > 0).Select(lane => lane.Key)];
 
         public ConcurrentDictionary<(NodeId From, ulong RequestId), bool> Heard { get; } = [];
 
@@ -133,8 +136,8 @@ public sealed class PeerLinksTests
         public void OnPeerLane(NodeId peer, PeerLane lane, bool up)
         {
             if (up) Interlocked.Increment(ref _ups);
-            if (up) Up[(peer, lane)] = true;
-            else Up.TryRemove((peer, lane), out _);
+            var change = up ? 1 : -1;
+            _connections.AddOrUpdate((peer, lane), change, (_, count) => count + change);
         }
 
         public void OnPeerGoodbye(NodeId peer)
