@@ -1,5 +1,6 @@
 using KvStore.Tests.Chaos.Runs;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation.Runs;
 using Microsoft.Testing.Platform.Builder;
 
@@ -13,6 +14,7 @@ internal static class Program
         ["simulate", ..] => Task.FromResult(SimulateCommand.Run(args.AsSpan(1))),
         ["chaos", ..] => ChaosCommand.RunAsync(args[1..]),
         [StarvedPoolTests.Verb, var connection] => Task.FromResult(StarvedPoolTests.Run(connection)),
+        [PublicApi.Verb, var folder] => Task.FromResult(PublicApi.Record(folder)),
         _ => RunTestsAsync(args),
     };
 

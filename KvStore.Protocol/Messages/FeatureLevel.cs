@@ -30,6 +30,7 @@ public sealed record FeatureLevel(byte Number, string Release)
         new(1, "0.1"),
         new(2, "0.2"),
         new(3, "0.3"),
+        new(4, "0.4"),
     ];
 
     public static FeatureLevel First => s_all[0];

@@ -8,15 +8,15 @@ namespace KvStore.Tests.Processes;
 /// </summary>
 internal sealed class NewerRelease : IDisposable
 {
-    public const string Version = "0.4.0";
+    public const string Version = "0.5.0";
 
     /// <summary>Writes that contain this text are logged as the new kind of entry at any level, as if a developer had omitted the check.</summary>
     public const string Careless = "careless";
 
     /// <summary>How older nodes name that entry.</summary>
-    public const string Unknown = "log entry kind 9";
+    public const string Unknown = "log entry kind 99";
 
-    private const string AsksLevel = "Topology.Level.Number >= 4";
+    private const string AsksLevel = "Topology.Level.Number >= 5";
     private const string ProposeWrite = "header.Write(payload);";
     private const string AddHardState = "_buffer.AddHardState(replica.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));";
     private const string EncodeFormer = "if (!topology.Former.IsEmpty)";
@@ -26,13 +26,13 @@ internal sealed class NewerRelease : IDisposable
     /// <summary>The edits that turn these sources into the newer release.</summary>
     public static readonly PlantedEdit[] Edits =
     [
-        new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(3, \"0.3\"),", "new(3, \"0.3\"), new(4, \"0.4\"),"),
+        new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(4, \"0.4\"),", "new(4, \"0.4\"), new(5, \"0.5\"),"),
 
         // Writes use another kind of log entry.
         new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite,
-            $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
-        new("KvStore.Core/Node/StateMachine/EntryHeader.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
-        new("KvStore.Core/Node/StateMachine/EntryKinds.cs", "(EntryKind.NoOp, ", "((EntryKind)9, new WriteEntry()), (EntryKind.NoOp, "),
+            $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 99;"),
+        new("KvStore.Core/Node/StateMachine/EntryHeader.cs", "(EntryKind)payload[0],", "payload[0] == 99 ? EntryKind.Write : (EntryKind)payload[0],"),
+        new("KvStore.Core/Node/StateMachine/EntryKinds.cs", "(EntryKind.NoOp, ", "((EntryKind)99, new WriteEntry()), (EntryKind.NoOp, "),
 
         // The WAL has records that an older release refuses.
         new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState,
@@ -41,7 +41,7 @@ internal sealed class NewerRelease : IDisposable
 
         // The topology has another field.
         new("KvStore.Core/Ring/TopologyCodec.cs", EncodeFormer,
-            $"if (topology.Level.Number >= 4) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
+            $"if (topology.Level.Number >= 5) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
         new("KvStore.Core/Ring/TopologyCodec.cs", DecodeFormer, $"_ = fields.Read(13, static (ref WireReader field) => field.ReadUInt8()); {DecodeFormer}"),
 
         // Heartbeats are longer. An older release takes them for garbage.

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Releases;
 internal sealed class BackupUpgradeTests
 {
     [Test]
-    public void A_chain_begins_before_an_upgrade_and_continues_after_it([ValueSource(typeof(Release), nameof(Release.Compatible))] string commit)
+    public void A_chain_begins_before_an_upgrade_and_continues_after_it([ValueSource(typeof(Release), nameof(Release.WithoutHistories))] string commit)
     {
         var old = new ReleaseBuild(commit);
         using var cluster = new KvdCluster(new ClusterOptions { Program = old.Program, IsSecured = true }).With("a", "1");

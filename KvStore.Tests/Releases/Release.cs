@@ -29,6 +29,12 @@ internal sealed class Release : IDisposable
     /// <summary>The releases that have leases, the HTTP API and the etcd listener.</summary>
     public static IEnumerable<string> WithListeners => Compatible.Where(commit => commit != "1092bb26");
 
+    /// <summary>The releases that have key histories, increments, and clients for Python and Node.</summary>
+    public static IEnumerable<string> WithHistories => WithListeners.Where(commit => commit != "8182635a");
+
+    /// <summary>The releases that lack these, but whose directories today's build opens.</summary>
+    public static IEnumerable<string> WithoutHistories => Compatible.Except(WithHistories);
+
     /// <summary>Holds the directories n1, n2 and n3. n3 lags, and n1 and n2 were killed.</summary>
     public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;
 
@@ -40,11 +46,13 @@ internal sealed class Release : IDisposable
         StoredValue.Parse(string.Concat(Directory.GetFiles(Root, "*.jsonl").Select(File.ReadAllText)));
 
     /// <summary>Holds <see cref="Committed"/>.</summary>
-    public static string SnapshotOf(string commit) => Path.Combine(Folder, commit, "saved.snapshot");
+    public static string SnapshotOf(string commit) => FileOf(commit, "saved.snapshot");
+
+    public static string FileOf(string commit, string name) => Path.Combine(Folder, commit, name);
 
     /// <summary>The words of the lines of surface.txt that begin with <paramref name="kind"/>, without that word.</summary>
     public static List<string[]> Surface(string commit, string kind) =>
-        [.. File.ReadLines(Path.Combine(Folder, commit, "surface.txt")).Select(line => line.Split(' '))
+        [.. File.ReadLines(FileOf(commit, "surface.txt")).Select(line => line.Split(' '))
             .Where(words => words[0] == kind).Select(words => words[1..])];
 
     public string PathOf(string name) => Path.Combine(Root, name);

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using KvStore.Core.Storage;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
@@ -46,6 +47,7 @@ internal sealed class StoredDataTests
             }
 
             KvdCluster.Retry(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
+            if (Release.WithHistories.Contains(commit)) CheckKeyHistories(release, nodes[2]);
             if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
         }
         finally
@@ -74,6 +76,20 @@ internal sealed class StoredDataTests
         StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "--quorum", "--json").Out).ShouldBe(expected);
     }
 
+    [TestCaseSource(typeof(Release), nameof(Release.WithHistories))]
+    public void Each_restore_point_of_a_release_has_its_records(string commit)
+    {
+        using var release = new Release(commit);
+        var points = Directory.GetFiles(release.PathOf("points"));
+        points.Length.ShouldBe(3);
+        foreach (var point in points)
+        {
+            var export = StorageCommandTests.Kvd("ctl", "snapshot", "export", release.PathOf("backups"), "--at", Path.GetFileName(point));
+            export.ExitCode.ShouldBe(0, export.ToString());
+            StoredValue.Parse(export.Out).ShouldBe(StoredValue.Parse(File.ReadAllText(point)));
+        }
+    }
+
     [TestCase("run --config /dev/null --listen 127.0.0.1:{0} --http 127.0.0.1:{1} --data-dir", "n1")]
     [TestCase("dev --listen 127.0.0.1:{0} --data-dir", "")]
     [TestCase("storage inspect", "n1")]
@@ -88,6 +104,22 @@ internal sealed class StoredDataTests
         result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
         $"{result}".ShouldNotMatch("damaged|corrupt");
         release.Fingerprint().ShouldBe(before);
+    }
+
+    /// <summary>Each change still has every field that the release showed, and a rollback can use it.</summary>
+    private static void CheckKeyHistories(Release release, KvdProcess node)
+    {
+        var recorded = File.ReadAllLines(release.PathOf("key-history.json"));
+        var shown = KvdCluster.Retry(() => node.Endpoint, "history", "show", "--prefix", "versioned/", "--json").Out.TrimEnd().Split('\n');
+        shown.Length.ShouldBe(recorded.Length);
+        foreach (var (then, now) in recorded.Zip(shown)) FieldsOf(then).Except(FieldsOf(now)).ShouldBeEmpty();
+        foreach (var place in (string[])["tables", "log"])
+        {
+            KvdCluster.Retry(() => node.Endpoint, "rollback", $"versioned/{place}/deleted");
+            Kvctl.Run(node.Endpoint, "get", $"versioned/{place}/deleted", "--quorum").Out.ShouldBe("first\n");
+        }
+
+        static IEnumerable<string> FieldsOf(string line) => JsonElement.Parse(line).EnumerateObject().Select(field => $"{field}");
     }
 
     /// <summary>Expects what record.sh has written, also after the upgrade is final.</summary>

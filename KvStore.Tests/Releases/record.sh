@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
 # Records what a release stores and offers, for the tests in this folder (docs/reference/compatibility.md).
-# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (17400) on. Needs curl and jq.
+# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (17400) on.
+# It needs curl, git and jq.
 set -euo pipefail
 
 target=$(realpath "$(dirname "$0")")/$1
 kvd=$(realpath "$2")
 port=${3:-17400}
 work=$(mktemp -d)
+mkdir -p "$target"
+for file in KvStore.Tests/Processes/Clients/scenarios.{py,mjs}; do
+  git -C "$target" show "$1:$file" > "$target/${file##*/}"
+done
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
@@ -72,6 +77,26 @@ write_leases() {
   gateway lease/grant '{"ID":7,"TTL":2592000}' > /dev/null
   gateway kv/put '{"key":"Yg==","value":"MQ==","lease":7}' > /dev/null
   ctl get --quorum --json lock '{etcd}b' > leased.jsonl
+}
+
+# write_key_history NAME: a baseline, puts, a deletion, an expiry and a purge under the policy of "versioned/".
+write_key_history() {
+  put "versioned/$1/baseline" second
+  put "versioned/$1/changed" first
+  put "versioned/$1/changed" second --ttl 800000h
+  put "versioned/$1/deleted" first
+  ctl delete --strong "versioned/$1/deleted" > /dev/null
+  put "versioned/$1/purged" secret
+  put "versioned/$1/purged" public
+  ctl history purge "versioned/$1/purged" > /dev/null
+}
+
+# Adds a restore point to the chain in "backups", and notes its time and its records.
+save_increment() {
+  mkdir -p backups points
+  ctl snapshot save --incremental backups > /dev/null
+  sleep 0.1
+  ctl scan --quorum --json > "points/$(date -u +%FT%T.%3NZ)"
 }
 
 # Values of 300 KB that compress well.
@@ -154,6 +179,11 @@ write_history
 write_all tables
 write_all changed-in-tables
 write_all changed-in-log
+put versioned/tables/baseline first
+put versioned/log/baseline first
+ctl history enable versioned/ --for 800000h > /dev/null
+write_key_history tables
+save_increment
 stop 3 TERM
 fill 1 12
 change_all changed-in-tables
@@ -161,7 +191,7 @@ fill 13 24
 start 3
 await ctl cluster status
 fill 25 30
-mkdir -p "$target"
+save_increment
 surface > surface.txt
 
 # These are only in the logs, and n3 never gets them.
@@ -169,6 +199,9 @@ stop 3 TERM
 write_all log
 change_all changed-in-log
 change_all log
+write_key_history log
+save_increment
+ctl history show --prefix versioned/ --json > key-history.json
 ctl scan --quorum --json > records.jsonl
 ctl snapshot save saved.snapshot > /dev/null
 cp saved.snapshot "$target/saved.snapshot"
@@ -188,5 +221,5 @@ LC_ALL=C sort -u surface.txt > "$target/surface.txt"
 
 # The content of the excluded files means nothing.
 tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} \
-  -c n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt | gzip -9n > "$target/data.tar.gz"
+  -c n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt key-history.json backups points | gzip -9n > "$target/data.tar.gz"
 ls -l "$target"

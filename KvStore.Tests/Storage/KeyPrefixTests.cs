@@ -60,7 +60,7 @@ internal sealed class KeyPrefixTests
     }
 
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
-    public void The_tables_of_a_release_have_no_prefixes_in_their_filters(string commit)
+    public void A_prefix_is_found_in_the_tables_of_a_release(string commit)
     {
         using var release = new Release(commit);
         var disk = new SimDisk(1);

@@ -1,5 +1,6 @@
 using KvStore.Protocol.Client;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Releases;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -73,6 +74,16 @@ internal sealed class ClientLanguageTests
     }
 
     [Test]
+    public void A_program_for_the_client_of_a_release_passes(
+        [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
+        [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
+    {
+        var folder = Path.GetDirectoryName(Release.FileOf(commit, "scenarios"));
+        using var program = Run(language, scenario, $"{commit}/{scenario}/{language}/", KvdBinary.FreePort(), folder);
+        OutputOf(program);
+    }
+
+    [Test]
     public void While_all_nodes_hang_a_write_has_an_unknown_outcome_and_a_lock_is_lost(
         [Values("python3", "node")] string language)
     {
@@ -111,10 +122,11 @@ internal sealed class ClientLanguageTests
         KvdCluster.Retry(() => _cluster.Endpoints, "get", key, "--quorum").Out.Trim().ShouldBe("0");
     }
 
-    private BackgroundProcess Run(string language, string scenario, string prefix, int firstPort)
+    private BackgroundProcess Run(string language, string scenario, string prefix, int firstPort, string? folder = null)
     {
         if (!SystemTool.Exists(language)) Assert.Ignore($"{language} is not installed");
-        var file = $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients/scenarios.{(language == "node" ? "mjs" : "py")}";
+        folder ??= $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients";
+        var file = $"{folder}/scenarios.{(language == "node" ? "mjs" : "py")}";
         var urls = _cluster.ApiPorts.Prepend(firstPort).Distinct().Select(port => $"http://127.0.0.1:{port}");
         return new BackgroundProcess(
         [
