@@ -111,6 +111,7 @@ need_slow_test_tools() {
   need apt-ftparchive apt-utils
   need gpg gpg
   need git git
+  [[ -f /usr/share/zoneinfo/Europe/Dublin ]] || apt_install tzdata
   need_dotnet_tool nswag NSwag.ConsoleCore 14.8.0
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools

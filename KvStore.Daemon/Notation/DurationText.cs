@@ -1,23 +1,33 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace KvStore.Daemon.Notation;
 
-/// <summary>Durations as people write them: a whole number and a unit, <c>250ms</c>, <c>5s</c>, <c>2m</c>, <c>1h</c>, <c>7d</c>. A day has 24 hours.</summary>
-public static class DurationText
+/// <summary>
+/// Durations as people write them: numbers with units, such as <c>250ms</c>, <c>1.5s</c>, <c>1h30m</c> or
+/// <c>2 days</c>. A day has 24 hours.
+/// </summary>
+public static partial class DurationText
 {
     private static readonly (string Suffix, long Ms)[] Units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
-    /// <summary>Milliseconds; false for anything else than digits and a unit, and for what does not fit a long.</summary>
+    /// <summary>Milliseconds; false for other text, for a part of a millisecond, and beyond a long.</summary>
     public static bool TryParse(string text, out long milliseconds)
     {
-        foreach (var (suffix, ms) in Units)
+        milliseconds = 0;
+        if (Terms().Match(text) is not { Success: true, Groups: var terms }) return false;
+        var sum = 0m;
+        foreach (var (number, unit) in terms["number"].Captures.Zip(terms["unit"].Captures))
         {
-            if (text.EndsWith(suffix, StringComparison.Ordinal) && ScaledNumber.TryParse(text.AsSpan(0, text.Length - suffix.Length), ms, out milliseconds))
-                return true;
+            if (MsOf(unit.Value) is not { } unitMs) return false;
+            var termMs = decimal.Parse(number.ValueSpan, CultureInfo.InvariantCulture) * unitMs;
+            if (termMs > long.MaxValue - sum) return false;
+            sum += termMs;
         }
 
-        milliseconds = 0;
-        return false;
+        if (!decimal.IsInteger(sum)) return false;
+        milliseconds = (long)sum;
+        return true;
     }
 
     /// <summary>The shortest exact form: 60000 is <c>1m</c>, 1500 is <c>1500ms</c>.</summary>
@@ -30,4 +40,20 @@ public static class DurationText
 
         return "0ms";
     }
+
+    private static long? MsOf(string unit) => unit switch
+    {
+        "ms" or "msec" => 1,
+        "s" or "sec" or "secs" or "second" or "seconds" => 1_000,
+        "m" or "min" or "mins" or "minute" or "minutes" => 60_000,
+        "h" or "hr" or "hrs" or "hour" or "hours" => 3_600_000,
+        "d" or "day" or "days" => 86_400_000,
+        "w" or "week" or "weeks" => 604_800_000,
+        _ => null,
+    };
+
+    /// <summary>A number has so few digits that its product with any unit fits a decimal.</summary>
+    [GeneratedRegex(
+        @"\A(?! )( ?(?<number>[0-9]{1,19}(\.[0-9]{1,9})?) ?(?<unit>[a-z]{1,7})){1,8}\z", RegexOptions.ExplicitCapture)]
+    private static partial Regex Terms();
 }

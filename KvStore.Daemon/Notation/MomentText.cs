@@ -12,14 +12,18 @@ internal static partial class MomentText
     public static bool TryParse(string text, out long unixMs)
     {
         unixMs = 0;
-        if (!Iso8601().IsMatch(text)) return false;
+        if (Iso8601().Match(text) is not { Success: true } match) return false;
+
+        // The runtime rounds a long fraction, possibly into the next second.
+        text = text.Remove(match.Groups["rest"].Index, match.Groups["rest"].Length);
         if (!DateTimeOffset.TryParse(text.ToUpperInvariant().Replace(',', '.'), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var moment))
             return false;
         unixMs = moment.ToUnixTimeMilliseconds();
         return true;
     }
 
-    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}([Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.,][0-9]{1,9})?)? ?([Zz]|[+-][0-9]{2}(:?[0-9]{2})?)?)?\z",
+    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}([Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.,][0-9]{1,3}(?<rest>[0-9]*))?)?"
+        + @" ?([Zz]|[+-][0-9]{2}(:?[0-9]{2})?)?)?\z",
         RegexOptions.ExplicitCapture)]
     private static partial Regex Iso8601();
 }

@@ -1,25 +1,17 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 
-/// <summary>Reads the time of --at, --to or --since: ISO 8601, a local time as journalctl takes it, or an age.</summary>
-internal static class RestoreTime
+/// <summary>Reads the time of --at, --to or --since, in the forms of docs/reference/times.md.</summary>
+internal static partial class RestoreTime
 {
     public const string Latest = "latest";
 
-    private static readonly string[] s_clocks = ["H:mm", "H:mm:ss", "H:mm:ss.FFFFFFF"];
-
-    private static readonly string[] s_times =
-    [
-        .. from date in (string[])["yyyy-MM-dd'T'", "yyyy-MM-dd ", "ddd yyyy-MM-dd "] from clock in s_clocks select date + clock,
-        "yyyyMMdd'T'HHmmss", "yyyyMMdd'T'HHmmss.FFFFFFF",
-    ];
-
-    private static readonly string[] s_zonedTimes =
-        [.. from time in s_times from zone in (string[])["'Z'", "zzz", "zz", " zzz"] select time + zone];
+    private static readonly TimeSpan s_largestOffset = TimeSpan.FromHours(14);
 
     /// <summary>Parses a time in the user's zone, and says how it was read.</summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
@@ -37,41 +29,71 @@ internal static class RestoreTime
     /// <exception cref="UsageException">The text is no time, or is ambiguous.</exception>
     public static DateTimeOffset Parse(string text, DateTimeOffset now, TimeZoneInfo zone, string option = "--at")
     {
-        var word = text.Trim();
-        if (word is Latest or "now") return now;
-        if (AgeMs(word) is { } ageMs && ageMs <= now.ToUnixTimeMilliseconds()) return now.AddMilliseconds(-ageMs);
-        if (word is ['@', .. var digits] && uint.TryParse(digits, NumberStyles.None, null, out var seconds))
-            return DateTimeOffset.FromUnixTimeSeconds(seconds);
-        if (DateTimeOffset.TryParseExact(word, s_zonedTimes, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var zoned))
-            return zoned;
-        if (word.EndsWith(" UTC", StringComparison.Ordinal)) (word, zone) = (word[..^4], TimeZoneInfo.Utc);
-        if (Local(word, TimeZoneInfo.ConvertTime(now, zone).Date) is not { Year: >= 1970 and < 9999 } local)
-            throw new UsageException($"{option}: '{text}' is not a time such as 2026-12-28T14:31Z, '2026-12-28 15:31', 15:31, 10m or {Latest}");
-        if (zone.IsInvalidTime(local))
-            throw new UsageException($"{option}: '{text}' does not exist in {zone.Id}, because the clocks skip it: give another time");
-        if (!zone.IsAmbiguousTime(local)) return new DateTimeOffset(local, zone.GetUtcOffset(local));
-        var choices = zone.GetAmbiguousTimeOffsets(local).OrderDescending().Select(offset => Text(new DateTimeOffset(local, offset)));
-        throw new UsageException($"{option}: '{text}' is ambiguous, because it occurs twice in {zone.Id}: give {string.Join(" or ", choices)}");
+        var (words, subject) = (WordsOf(text), $"{option}: '{text}'");
+        if (words is Latest or "now") return now;
+        if (AgeMs(words) is { } ageMs && ageMs <= now.ToUnixTimeMilliseconds()) return now.AddMilliseconds(-ageMs);
+        if (UnixMs(words) is { } unixMs) return DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
+
+        // `systemctl status` prints a time, and its age at that moment.
+        if (words.Split("; ") is [var time, var age] && age.EndsWith(" ago", StringComparison.Ordinal)) words = time;
+        var written = WrittenTime.Of(words) ?? throw NoTime(subject);
+        if (written.Offset is not { } offset) return InZone(written, now, zone, subject);
+        if (offset.Duration() > s_largestOffset) throw NoTime(subject);
+        return written.On(now.ToOffset(offset).Date) is { } local && FitsWith(offset, local)
+            ? new DateTimeOffset(local, offset)
+            : throw NoTime(subject);
     }
 
     public static string Text(DateTimeOffset time) => time.ToString("yyyy-MM-dd'T'HH:mm:sszzz", CultureInfo.InvariantCulture);
 
-    private static DateTime? Local(string word, DateTime today) => word switch
-    {
-        "today" => today,
-        "yesterday" => today.AddDays(-1),
-        _ when TimeOnly.TryParseExact(word, s_clocks, CultureInfo.InvariantCulture, default, out var clock) => today + clock.ToTimeSpan(),
-        _ when DateTime.TryParseExact(word, [.. s_times, "yyyy-MM-dd"], CultureInfo.InvariantCulture, default, out var time) => time,
-        _ => null,
-    };
+    /// <summary>Reads `10m`, `-1h30m`, `now-10m` and `10 minutes ago`. Returns null for any other form.</summary>
+    public static long? AgeMs(string word) =>
+        DurationText.TryParse(AgeWords().Replace(WordsOf(word), ""), out var ms) ? ms : null;
 
-    /// <summary>Reads `10m`, `-10min` and `10 minutes ago`.</summary>
-    public static long? AgeMs(string word)
+    private static DateTimeOffset InZone(WrittenTime written, DateTimeOffset now, TimeZoneInfo zone, string subject)
     {
-        word = word.EndsWith(" ago", StringComparison.Ordinal) ? word[..^4] : word is ['-', .. var rest] ? rest : word;
-        var digits = word.TakeWhile(char.IsAsciiDigit).Count();
-        var unit = word[digits..].Trim();
-        if (unit.TrimEnd('s') is "sec" or "second" or "min" or "minute" or "hour" or "day") unit = unit[..1];
-        return unit.All(char.IsAsciiLetter) && DurationText.TryParse(word[..digits] + unit, out var ms) ? ms : null;
+        const string giveOffset = "give an offset, as in '2026-12-28 15:31+01:00'";
+        if (written.On(TimeZoneInfo.ConvertTime(now, zone).Date) is not { Year: >= 1970 and < 9999 } local)
+            throw NoTime(subject);
+        if (UserZone.UnloadedSetting(zone) is { } setting)
+            throw new UsageException($"{subject} is a local time, but kvctl cannot load the time zone {setting}: "
+                + $"{giveOffset}, or set TZ to the name of a file in /usr/share/zoneinfo, from the package tzdata");
+        var moments = UserZone.MomentsOf(local, zone);
+        if (moments.Count == 0)
+            throw new UsageException(
+                $"{subject} does not exist in {zone.Id}, because the clocks skip it: give another time");
+        if (written.Abbreviation is { Length: > 0 } name)
+            moments.RemoveAll(moment => !UserZone.HasAbbreviation(zone, moment, name));
+        return moments switch
+        {
+            [var only] => only,
+            [] => throw new UsageException(
+                $"{subject} has {written.Abbreviation}, which does not apply at that time in {zone.Id}: {giveOffset}"),
+            _ => throw new UsageException($"{subject} is ambiguous, because it occurs twice in {zone.Id}: "
+                + $"give {string.Join(" or ", moments.Select(Text))}"),
+        };
     }
+
+    private static bool FitsWith(TimeSpan offset, DateTime local) =>
+        local.Ticks - offset.Ticks is >= 0 and var ticks && ticks <= DateTime.MaxValue.Ticks;
+
+    private static UsageException NoTime(string subject) =>
+        new($"{subject} is not a time such as 2026-12-28T14:31Z, '2026-12-28 15:31', 15:31, 10m or {Latest}");
+
+    private static string WordsOf(string text) =>
+        string.Join(' ', text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
+
+    private static long? UnixMs(string word)
+    {
+        if (UnixTime().Match(word) is not { Success: true, Groups: var parts }) return null;
+        var fraction = parts["seconds"].Success ? parts["fraction"].Value.PadRight(3, '0') : "";
+        return long.Parse($"{parts["ms"]}{parts["seconds"]}{fraction}", CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Seconds need their @, because ten digits may be a date and an hour.</summary>
+    [GeneratedRegex(@"\A(@?(?<ms>[0-9]{13})|@(?<seconds>[0-9]{1,10})([.,](?<fraction>[0-9]{1,3})[0-9]*)?)\z")]
+    private static partial Regex UnixTime();
+
+    [GeneratedRegex(@"\A(now ?)?- ?| ago\z")]
+    private static partial Regex AgeWords();
 }

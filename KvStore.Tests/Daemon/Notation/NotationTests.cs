@@ -13,6 +13,11 @@ public sealed class NotationTests
     [TestCase("1h", 3_600_000)]
     [TestCase("7d", 604_800_000)]
     [TestCase("0s", 0)]
+    [TestCase("1.5s", 1_500)]
+    [TestCase("3 min", 180_000)]
+    [TestCase("2w", 1_209_600_000)]
+    [TestCase("1h30m0s", 5_400_000)]
+    [TestCase("1 day 1ms", 86_400_001)]
     public void A_duration_is_a_number_and_a_unit(string text, long milliseconds)
     {
         DurationText.TryParse(text, out var parsed).ShouldBeTrue();
@@ -24,11 +29,15 @@ public sealed class NotationTests
     [TestCase("s")]
     [TestCase("-5s")]
     [TestCase("+5s")]
-    [TestCase("1.5s")]
+    [TestCase("0.5ms")]
+    [TestCase("1,500s")]
+    [TestCase("1h30")]
     [TestCase(" 5s")]
-    [TestCase("5 s")]
+    [TestCase("5s ")]
+    [TestCase("5mss")]
     [TestCase("5S")]
-    [TestCase("5w")]
+    [TestCase("5M")]
+    [TestCase("9223372036854775807ms1ms")]
     [TestCase("9223372036854775807h")]
     public void Other_durations_are_refused(string text) => DurationText.TryParse(text, out _).ShouldBeFalse();
 

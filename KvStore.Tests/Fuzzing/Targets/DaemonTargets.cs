@@ -67,7 +67,8 @@ internal static class DaemonTargets
             ? DurationText.Format(ms)
             : null),
         Text("moment", ["MomentText.TryParse"], ["2031-03-04T18:00:00.5+01:00", "2031-03-04"], t => MomentText.TryParse(t, out var ms) ? $"{ms}" : null),
-        Text("restore-time", ["RestoreTime.Parse"], ["2031-03-04T18:00:00.5+01:00", "2031-03-04 18:00 UTC", "18:00", "10 min ago", "@17"],
+        Text("restore-time", ["RestoreTime.Parse"],
+            ["2031-03-04T18:00:00.5+01:00", "2031-03-04 18:00 UTC", "18:00", "1h 9min ago", "@17", "Dec 8 3:31 PM"],
             t => RestoreTime.Text(RestoreTime.Parse(t, DateTimeOffset.UnixEpoch.AddYears(60), TimeZoneInfo.Utc)), typeof(UsageException)),
         Text("size", ["SizeText.TryParse"], ["64MiB", "1GiB", "17B", "12"], t => SizeText.TryParse(t, out var bytes) ? SizeText.Format(bytes) : null),
         Text("host-port", ["HostPort.TryParse"], ["127.0.0.1:7400", "[::1]:80", "host:65535"], t => HostPort.TryParse(t, out var value) ? $"{value}" : null),
