@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Listeners.Certificates;
 
 /// <summary>What a client has shown in its TLS handshake.</summary>
-/// <param name="Name">The common name of its certificate.</param>
+/// <param name="Name">The name of the token that the common name of its certificate stands for.</param>
 /// <param name="Problem">Why the certificate is invalid, or null.</param>
 internal sealed record ClientCertificate(string Name, string? Problem);
 
@@ -63,8 +63,13 @@ internal sealed class ClientAuthorities
 #pragma warning restore CA5359
     }
 
+    /// <summary>Escapes what the name of a token cannot contain: a colon becomes _3A.</summary>
+    private static string NameOf(X509Certificate2 certificate) =>
+        Uri.EscapeDataString(CommonNameOf(certificate)).Replace("~", "%7E").Replace('%', '_');
+
     /// <summary>Of several common names, the last counts, as in etcd.</summary>
-    private static string NameOf(X509Certificate2 certificate) => certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+    private static string CommonNameOf(X509Certificate2 certificate) => certificate.SubjectName
+        .EnumerateRelativeDistinguishedNames()
         .FirstOrDefault(name => !name.HasMultipleElements && name.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue() ?? "";
 
     private static string ProblemOf(X509Chain? chain) =>

@@ -51,6 +51,16 @@ internal sealed class ClientCertificateTests
         (await RefusalOf(again.GetAsync("two/k"))).ShouldStartWith($"{Refused} names the token app.two, which is unknown, revoked or expired");
     }
 
+    [TestCase("system:node:a", "system_3Anode_3Aa")]
+    [TestCase("Jörg ~@b", "J_C3_B6rg_20_7E_40b")]
+    public async Task A_common_name_with_other_characters_has_a_token_that_the_refusal_names(string name, string token)
+    {
+        using var etcd = Connect(_authority, name);
+        (await RefusalOf(etcd.GetAsync("app/k"))).ShouldStartWith($"{Refused} names the token {token}, which");
+        _cluster.Secret(token, "--prefix", "{etcd}app/");
+        await etcd.PutAsync("app/k");
+    }
+
     [Test]
     public async Task Other_certificates_are_refused_with_the_reason()
     {
