@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Etcd;
 /// <param name="exchange">The call whose memory the request and its answer take. Null for the listener's own requests.</param>
 internal sealed class BackendRequest(EtcdExchange? exchange) : LocalRequest<byte[]>(exchange?.Reservation, loop: null)
 {
-    public override bool IsOpen => exchange is not { IsCleaningUp: false, Connection.Http.IsAborted: true };
+    public override bool IsOpen => exchange is not { MustFinish: false, Connection.Http.IsAborted: true };
 
     /// <summary>A small answer fits into the memory that each call has.</summary>
     protected override bool NeedsMemory(in Answer answer) => answer.Body.Length > EtcdConnection.StreamBytes / 4;

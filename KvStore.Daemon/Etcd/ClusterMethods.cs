@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Etcd;
 internal static class ClusterMethods
 {
     /// <summary>The release whose behaviour the listener follows. Clients choose paths and features by it.</summary>
-    private const string Version = "3.5.16";
+    private const string Version = "3.5.24";
 
     private static readonly TimeSpan s_statusTimeout = TimeSpan.FromSeconds(1);
 
@@ -81,6 +81,12 @@ internal static class ClusterMethods
     public static EmptyResponse Alarms(EtcdBackend node, AlarmRequest request) => request.Action != AlarmRequest.Types.Action.Activate
         ? new EmptyResponse { Header = node.Header() }
         : throw new EtcdException(GrpcCode.Unimplemented, "kvd: there are no alarms: see 'kvctl cluster status'");
+
+    /// <summary>An open cluster has no users and no roles. Some clients list them to check their connection.</summary>
+    public static EmptyResponse UsersOrRoles(EtcdBackend node, EtcdExchange exchange) =>
+        node.Host.Cluster is { Topology.IsSecured: true }
+            ? throw EtcdMethods.Unimplemented(exchange.Http.Path.ToString())
+            : new EmptyResponse { Header = node.Header() };
 
     public static AuthStatusResponse AuthStatus(EtcdBackend node) =>
         new() { Header = node.Header(), Enabled = node.Host.Cluster is { Topology.IsSecured: true }, AuthRevision = node.Host.TopologyVersion };

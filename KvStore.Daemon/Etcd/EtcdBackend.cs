@@ -22,13 +22,17 @@ internal sealed class EtcdBackend : IDisposable
 
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(10);
 
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
+
     /// <summary>How long a call waits for a primary and for its answer.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
     private static readonly Principal s_listener = new(Identity.Listener, "the etcd listener");
 
     private readonly IClock _clock;
-    private readonly PeriodicTimer _enabling = new(TimeSpan.FromMilliseconds(250));
+    private readonly PeriodicTimer _enabling = new(s_retryPause);
+    private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _isDisposed;
     private volatile bool _isEnabled;
 
     public EtcdBackend(IListenerHost host, IClock clock, ILogger log)
@@ -49,6 +53,12 @@ internal sealed class EtcdBackend : IDisposable
     public WatchHub Watches { get; }
 
     public LeaderProbe Leader { get; }
+
+    /// <summary>
+    /// Completes when the node has first reached a primary. An etcd member serves no client before that, so no client
+    /// expects "no leader" after it has reconnected.
+    /// </summary>
+    public Task Started => _started.Task;
 
     /// <summary>Returns the id by which etcd's clients know a node. The default NodeId gives the cluster's id.</summary>
     public ulong IdOf(NodeId node)
@@ -81,14 +91,17 @@ internal sealed class EtcdBackend : IDisposable
         var check = EtcdValidation.Of(call);
         if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
         if (exchange.Login?.Principal?.Author is { } client) Host.Activity.OnEtcdCall(client, check);
-        if (!exchange.IsCleaningUp) Access.Authorize(exchange, call, check);
+        Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
-        var timeout = exchange.Timeout < s_timeout && !exchange.IsCleaningUp ? exchange.Timeout.Value : s_timeout;
+        var timeout = exchange.Timeout < s_timeout && !exchange.MustFinish ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);
         var parsedBytes = Math.Max(0, (check.Operations * OperationBytes) - (EtcdConnection.StreamBytes / 4));
         if (parsedBytes > 0 && !exchange.Reservation.TryAdd(parsedBytes)) throw EtcdException.TooManyRequests;
         try
         {
+            // The last quarter of the time is left for the answer.
+            if (!Started.IsCompleted && call.Range is not { Serializable: true })
+                await HoldAsync(exchange, call.CalculateSize(), timeout * 0.75);
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
             if (!await TryCallAsync(exchange, checkedCall, take)) await QueueAsync(exchange, checkedCall, take);
         }
@@ -99,6 +112,25 @@ internal sealed class EtcdBackend : IDisposable
         finally
         {
             if (parsedBytes > 0) exchange.Reservation.Release(parsedBytes);
+        }
+    }
+
+    /// <summary>Repeats a write that undoes a client's own until a primary has answered. It never fails.</summary>
+    /// <param name="call">It needs no authorization, and a repeat of it has no effect.</param>
+    public async Task UndoAsync(EtcdCall call, Author? author)
+    {
+        for (; !_isDisposed; await Task.Delay(s_retryPause))
+        {
+            try
+            {
+                var attempt = new CheckedCall(call, MayWrite: true, DeadlineOf(s_timeout));
+                CallReply.Decode(await Submit(new BackendRequest(null), null, attempt, author));
+                return;
+            }
+            catch (EtcdException failure)
+            {
+                if (failure.Code is not (GrpcCode.Unavailable or GrpcCode.ResourceExhausted)) return;
+            }
         }
     }
 
@@ -117,6 +149,7 @@ internal sealed class EtcdBackend : IDisposable
     /// <param name="exchange">It keeps the memory of each reply, which <paramref name="reserved"/> receives.</param>
     public async Task<HistoryReply> HistoryAsync(EtcdExchange? exchange, HistoryRequest request, Action<int>? reserved = null)
     {
+        if (!await StartsWithinAsync(WatchHub.LeaderTimeout)) throw EtcdException.NoPrimary;
         var takesParts = request.Revision > 0 && Host.Cluster?.Topology.Level.Number >= FeatureLevel.Retention;
         var earlier = new List<HistoryChange>();
         for (ushort part = 0; ; part++)
@@ -138,9 +171,28 @@ internal sealed class EtcdBackend : IDisposable
         }
     }
 
-    public void Dispose() => _enabling.Dispose();
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _enabling.Dispose();
+    }
 
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
+
+    private async ValueTask<bool> StartsWithinAsync(TimeSpan timeout)
+    {
+        await Started.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return Started.IsCompleted;
+    }
+
+    /// <summary>Holds a call until the node has <see cref="Started"/>, because clients repeat no write.</summary>
+    private async Task HoldAsync(EtcdExchange exchange, int bytes, TimeSpan timeout)
+    {
+        if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;
+        var hasStarted = await StartsWithinAsync(timeout);
+        exchange.Reservation.Release(bytes);
+        if (!hasStarted) throw exchange.IsStream ? EtcdException.NoPrimary : EtcdException.NoLeader;
+    }
 
     /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
     private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
@@ -206,7 +258,17 @@ internal sealed class EtcdBackend : IDisposable
     private async Task EnableAtStartAsync()
     {
         while (!_isEnabled && await _enabling.WaitForNextTickAsync())
-            await EnableAsync(DeadlineOf(s_timeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        {
+            try
+            {
+                await EnableAsync(DeadlineOf(s_timeout));
+            }
+            catch (EtcdException failure)
+            {
+                // Clients must learn of any other refusal at once, such as that of an upgrade that is not final.
+                if (failure.Code != GrpcCode.Unavailable) _started.TrySetResult();
+            }
+        }
     }
 
     private async Task EnableAsync(long deadlineNs)
@@ -214,18 +276,22 @@ internal sealed class EtcdBackend : IDisposable
         var call = new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs);
         CallReply.Decode(await Submit(new BackendRequest(null), null, call));
         _isEnabled = true;
+        _started.TrySetResult();
     }
 
-    private Task<byte[]> Submit(BackendRequest pending, EtcdExchange? exchange, CheckedCall call)
+    private Task<byte[]> Submit(BackendRequest pending, EtcdExchange? exchange, CheckedCall call, Author? author = null)
     {
         (call.Message.ClusterId, call.Message.MemberId) = (IdOf(default), IdOf(Host.Self));
         using var body = new FrameBuffer();
         call.Message.WriteTo(body);
-        Submit(pending, exchange, call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, call.DeadlineNs);
+        var type = call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead;
+        Submit(pending, exchange, type, body.Written, call.DeadlineNs, author);
         return pending.Task;
     }
 
-    private void Submit(BackendRequest pending, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs)
+    private void Submit(
+        BackendRequest pending, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs,
+        Author? author = null)
     {
         var context = new RequestContext
         {
@@ -233,7 +299,7 @@ internal sealed class EtcdBackend : IDisposable
             Id = 1,
             DeadlineNs = deadlineNs,
             Principal = s_listener,
-            Author = exchange?.Login?.Principal?.Author,
+            Author = author ?? exchange?.Login?.Principal?.Author,
             Client = exchange?.Connection.Address ?? default,
             Trace = exchange?.Http.Trace ?? default,
         };

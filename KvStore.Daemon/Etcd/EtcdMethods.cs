@@ -65,6 +65,10 @@ internal static class EtcdMethods
         Local<AlarmRequest>("Maintenance/Alarm", "maintenance/alarm", (node, _, request) => new(ClusterMethods.Alarms(node, request))),
         Local<EmptyRequest>("Maintenance/Defragment", "maintenance/defragment", (node, _, _) => new(new EmptyResponse { Header = node.Header() })),
         Local<EmptyRequest>("Auth/AuthStatus", "auth/status", (node, _, _) => new(ClusterMethods.AuthStatus(node))) with { IsPublic = true },
+        Local<EmptyRequest>("Auth/RoleList", "auth/role/list", (node, exchange, _) =>
+            new(ClusterMethods.UsersOrRoles(node, exchange))),
+        Local<EmptyRequest>("Auth/UserList", "auth/user/list", (node, exchange, _) =>
+            new(ClusterMethods.UsersOrRoles(node, exchange))),
         Local<AuthenticateRequest>("Auth/Authenticate", "auth/authenticate", (node, exchange, request) =>
             new(new AuthenticateResponse { Token = node.Access.Authenticate(exchange, request), Header = node.Header() })) with { IsPublic = true },
     ];

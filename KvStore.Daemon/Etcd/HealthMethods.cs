@@ -15,6 +15,8 @@ internal static class HealthMethods
     /// <summary>A stream keeps its memory, so a connection without a token gets only a few.</summary>
     private const int MaxAnonymousCalls = 4;
 
+    private static readonly string[] s_readiness = ["data_corruption", Serializable, Linearizable, "non_learner"];
+
     private static readonly TimeSpan s_watchInterval = TimeSpan.FromSeconds(1);
 
     public static async Task<HttpResponse> HealthAsync(EtcdBackend node, string query) =>
@@ -25,9 +27,10 @@ internal static class HealthMethods
     /// <summary>Returns the checks of a probe's path, or null if it is none.</summary>
     public static string[]? ChecksOf(ReadOnlySpan<char> path) => path switch
     {
-        "/livez" or $"/livez/{Serializable}" or $"/readyz/{Serializable}" => [Serializable],
-        "/readyz" => [Serializable, Linearizable],
-        $"/readyz/{Linearizable}" => [Linearizable],
+        "/livez" or $"/livez/{Serializable}" => [Serializable],
+        "/readyz" => s_readiness,
+        _ when path.StartsWith("/readyz/") && path["/readyz/".Length..].ToString() is var check
+            && s_readiness.Contains(check) => [check],
         _ => null,
     };
 
@@ -70,8 +73,11 @@ internal static class HealthMethods
         Status = await ProblemAsync(node, Linearizable) is null ? HealthCheckResponse.Types.Status.Serving : HealthCheckResponse.Types.Status.NotServing,
     };
 
-    /// <summary>A liveness probe asks only about this node.</summary>
-    private static async Task<string?> ProblemAsync(EtcdBackend node, string check) => check == Serializable
-        ? node.Host.Cluster is null ? node.Host.WhyNot.Message : null
-        : (await ClusterMethods.StatusAsync(node)).Errors.FirstOrDefault();
+    /// <summary>
+    /// All checks but one ask only whether this node is a member. Each member serves all calls, so none is a learner.
+    /// kvd replaces a corrupt replica, and raises no alarm.
+    /// </summary>
+    private static async Task<string?> ProblemAsync(EtcdBackend node, string check) => check == Linearizable
+        ? (await ClusterMethods.StatusAsync(node)).Errors.FirstOrDefault()
+        : node.Host.Cluster is null ? node.Host.WhyNot.Message : null;
 }

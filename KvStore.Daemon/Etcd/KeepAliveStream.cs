@@ -43,6 +43,7 @@ internal static class KeepAliveStream
 
         async Task EndWithoutLeaderAsync()
         {
+            await node.Started.WaitAsync(end.Token);
             await node.Leader.AwaitLossAsync(end.Token);
             renewals.Writer.TryComplete(EtcdException.NoLeader);
         }

@@ -73,8 +73,13 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(mes
         new(GrpcCode.Unavailable, "kvd: the history of the keys is not on yet") { Kind = EtcdFailure.HistoryIsOff };
 
     public static EtcdException ResponseTooLarge =>
-        new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB: "
-            + "read the range in pages, with a limit, or leave out prev_kv");
+        new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB, "
+            + "which is the limit for transactions, deletions, and sorted or descending ranges: "
+            + "read the range in pages, with a limit, or in ascending order of keys, or leave out prev_kv");
+
+    /// <summary>At the text of <see cref="NoLeader"/>, Go's client ends its streams. At this one, it resumes.</summary>
+    internal static EtcdException NoPrimary =>
+        new(GrpcCode.Unavailable, "kvd: this node reaches no primary") { Kind = EtcdFailure.NoLeader };
 
     /// <summary>The client's own time limit has passed.</summary>
     internal static EtcdException DeadlineExceeded => new(GrpcCode.DeadlineExceeded, "context deadline exceeded");

@@ -29,19 +29,30 @@ internal sealed class QueueCalls(ByteString name)
     public static EtcdCall Leave(LeaderKey place) =>
         IfCreatedAt(place.Key, place.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = place.Key } });
 
-    /// <summary>Takes a place, or keeps the one that the lease has.</summary>
+    /// <summary>Gives up a place, unless a later call has entered with its lease.</summary>
+    /// <param name="entered">The response to <see cref="Enter"/>.</param>
+    public static EtcdCall Withdraw(TxnResponse entered)
+    {
+        var own = OwnIn(entered);
+        var unchanged = new Compare { Key = own.Key, Target = Compare.Types.Target.Mod, ModRevision = own.ModRevision };
+        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = own.Key } };
+        return new EtcdCall { Txn = new TxnRequest { Compare = { unchanged }, Success = { delete } } };
+    }
+
+    /// <summary>A read that only shows whether the node reaches a primary.</summary>
+    public EtcdCall Probe(long lease) => new() { Range = new RangeRequest { Key = KeyOf(lease), CountOnly = true } };
+
+    /// <summary>
+    /// Takes a place, or keeps the one that the lease has. It writes the key in both cases, so that the
+    /// <see cref="Withdraw"/> of an earlier call, which any node may still be repeating, has no effect.
+    /// </summary>
     /// <param name="value">Null leaves the value of an existing key as it is.</param>
     public EtcdCall Enter(long lease, ByteString? value)
     {
-        var key = ByteString.CopyFrom([.. _keys.Start.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{-lease:x}" : $"{lease:x}")]);
-        var put = new RequestOp { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value ?? ByteString.Empty } };
-        var call = IfCreatedAt(key, 0, put);
-        if (value is not null)
-        {
-            var differs = new Compare { Key = key, Target = Compare.Types.Target.Value, Result = Compare.Types.Result.NotEqual, Value = value };
-            call.Txn.Failure.Add(new RequestOp { RequestTxn = new TxnRequest { Compare = { differs }, Success = { put } } });
-        }
-
+        var key = KeyOf(lease);
+        var put = new PutRequest { Key = key, Lease = lease, Value = value ?? ByteString.Empty };
+        var call = IfCreatedAt(key, 0, new RequestOp { RequestPut = put });
+        call.Txn.Failure.Add(new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = value is null } });
         RequestOp[] reads = [KeysOf(new RangeRequest { Key = key }), KeysOf(Owner)];
         call.Txn.Success.Add(reads);
         call.Txn.Failure.Add(reads);
@@ -51,7 +62,7 @@ internal sealed class QueueCalls(ByteString name)
     /// <param name="entered">The response to <see cref="Enter"/>.</param>
     public LeaderKey PlaceIn(TxnResponse entered, out bool isOwner)
     {
-        var own = entered.Responses[^2].ResponseRange.Kvs[0];
+        var own = OwnIn(entered);
         isOwner = entered.Responses[^1].ResponseRange.Kvs[0].CreateRevision == own.CreateRevision;
         return new LeaderKey { Name = name, Key = own.Key, Lease = own.Lease, Rev = own.CreateRevision };
     }
@@ -67,4 +78,9 @@ internal sealed class QueueCalls(ByteString name)
     };
 
     private static RequestOp KeysOf(RangeRequest range) => new() { RequestRange = new RangeRequest(range) { KeysOnly = true } };
+
+    private static KeyValue OwnIn(TxnResponse entered) => entered.Responses[^2].ResponseRange.Kvs[0];
+
+    private ByteString KeyOf(long lease) => ByteString.CopyFrom(
+        [.. _keys.Start.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{-lease:x}" : $"{lease:x}")]);
 }

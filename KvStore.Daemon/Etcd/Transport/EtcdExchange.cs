@@ -51,8 +51,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
     public bool MayHaveWritten { get; set; }
 
-    /// <summary>Whether the next call only undoes the client's own. It must also run if the client has left, or has lost its token.</summary>
-    public bool IsCleaningUp { get; set; }
+    /// <summary>Whether the listener needs the outcome of a request even if the client has left, or is late.</summary>
+    public bool MustFinish { get; set; }
 
     public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
 

@@ -15,11 +15,12 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     /// <summary>With more events than this in the queue, a watch reads the history at the pace of its client.</summary>
     private const long MaxQueuedBytes = 4 << 20;
 
-    /// <summary>etcd's default for progress notifications.</summary>
-    private static readonly TimeSpan s_progressInterval = TimeSpan.FromMinutes(10);
+    /// <summary>kubeadm gives etcd this interval, so that a quiet watch resumes behind the last compaction.</summary>
+    private static readonly TimeSpan s_progressInterval = TimeSpan.FromSeconds(5);
 
     private readonly Channel<Func<ValueTask>> _steps = Channel.CreateUnbounded<Func<ValueTask>>();
     private readonly Dictionary<long, Watch> _watches = [];
+    private CancellationToken _end;
     private long _queuedBytes;
     private long _nextId;
     private ulong _term;
@@ -28,6 +29,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     private long _revision;
 
     private bool _isProgressRequested;
+    private bool _isProgressScheduled;
     private bool _isProgressDue;
     private bool _hasAllRequests;
 
@@ -64,7 +66,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     private async Task RunAsync()
     {
         using var end = exchange.LinkEnd();
-        using var timer = new Timer(_ => Post(OnProgressDue), null, s_progressInterval, s_progressInterval);
+        _end = end.Token;
         var reading = ReadAsync(end.Token);
         try
         {
@@ -77,8 +79,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
         }
         catch (EtcdException failure) when (failure.Kind == EtcdFailure.NoLeader && !exchange.RequiresLeader)
         {
-            // At etcd's text, the Go client ends its watches. At this one, it resumes them on another node.
-            throw new EtcdException(GrpcCode.Unavailable, "kvd: this node reaches no primary");
+            throw EtcdException.NoPrimary;
         }
         finally
         {
@@ -144,6 +145,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
 
         if (request.WatchId == 0) _nextId++;
         _watches.Add(watch.Id, watch);
+        if (watch.WantsProgress) ScheduleProgress();
         var state = await ReadAsync(new HistoryRequest(default, Revision: 0));
         watch.Next = request.StartRevision == 0 ? state.Current + 1 : Math.Max(request.StartRevision, 1);
         await WriteAsync(new WatchResponse { WatchId = watch.Id, Created = true }, state.Current);
@@ -207,9 +209,19 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
         }
     }
 
+    /// <summary>The timer runs once, so its steps cannot fill the queue of a stream that is not read.</summary>
+    private void ScheduleProgress()
+    {
+        if (_isProgressScheduled) return;
+        _isProgressScheduled = true;
+        _ = Task.Delay(s_progressInterval, _end).ContinueWith(_ => Post(OnProgressDue), TaskScheduler.Default);
+    }
+
     private ValueTask OnProgressDue()
     {
-        _isProgressDue = true;
+        _isProgressScheduled = false;
+        _isProgressDue = _watches.Values.Any(watch => watch.WantsProgress);
+        if (_isProgressDue) ScheduleProgress();
         return default;
     }
 

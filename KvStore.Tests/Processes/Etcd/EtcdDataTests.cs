@@ -139,10 +139,14 @@ internal sealed class EtcdDataTests
         (await http.SendAsync("POST /v3/kv/range", "{}")).Expect(400).Text.ShouldBe(
             """{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}""");
         (await http.SendAsync("POST /v3/kv/range", """{"key":"Z3c=","sort_order":"UP"}""")).Expect(400);
-        (await http.SendAsync("GET /version")).Expect(200)["etcdserver"].ShouldBe("3.5.16");
+        (await http.SendAsync("GET /version")).Expect(200)["etcdserver"].ShouldBe("3.5.24");
         (await http.SendAsync("GET /health")).Expect(200)["health"].ShouldBe("true");
         (await http.SendAsync("GET /livez")).Expect(200).Text.ShouldBe("ok\n");
-        (await http.SendAsync("GET /readyz?verbose")).Expect(200).Text.ShouldBe("[+]serializable_read ok\n[+]linearizable_read ok\nok\n");
+        string[] checks = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+        (await http.SendAsync("GET /readyz?verbose")).Expect(200).Text
+            .ShouldBe($"{string.Concat(checks.Select(check => $"[+]{check} ok\n"))}ok\n");
+        foreach (var check in checks) (await http.SendAsync($"GET /readyz/{check}")).Expect(200).Text.ShouldBe("ok\n");
+        (await http.SendAsync("GET /livez/linearizable_read")).Expect(404);
         using var health = _etcd.Open<HealthCheckResponse>("Health/Watch");
         await health.SendAsync(new HealthCheckRequest());
         (await health.NextAsync()).Status.ShouldBe(HealthCheckResponse.Types.Status.Serving);
@@ -210,6 +214,52 @@ internal sealed class EtcdDataTests
         leaders.Distinct().ShouldHaveSingleItem();
     }
 
+    [Test]
+    public async Task An_open_cluster_lists_no_roles_and_no_users([Values("Role", "User")] string kind)
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        (await _etcd.CallAsync<EmptyResponse>($"Auth/{kind}List", new EmptyRequest())).Header.ShouldNotBeNull();
+        (await http.SendAsync($"POST /v3/auth/{kind.ToLowerInvariant()}/list", "{}")).Expect(200);
+    }
+
+    [Test]
+    [Slow]
+    public async Task A_quiet_watch_is_notified_of_progress_within_seconds()
+    {
+        using var stream = (await _etcd.WatchAsync(new(Watch("quiet")) { ProgressNotify = true })).Stream;
+        var revision = await _etcd.PutAsync("elsewhere");
+        await Eventually.HoldsAsync(async () => (await stream.NextAsync()).Header.Revision >= revision);
+    }
+
+    /// <summary>The gateway's client has no timer of its own, so it gets its error after the node's cleanup.</summary>
+    [Test]
+    public async Task A_failed_lock_call_leaves_its_place_to_a_later_call_with_the_lease()
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        await _etcd.PutAsync("again/holder");
+        var request = new LockRequest { Name = Bytes("again"), Lease = await _etcd.GrantAsync() };
+        var failing = http.SendAsync("POST /v3/lock/lock", request.ToString(), "Grpc-Timeout: 2S");
+        await Eventually.HoldsAsync(async () => failing.IsCompleted || await CountAsync("again/*") == 2);
+        var later = _etcd.CallAsync<LockResponse>("Lock/Lock", request);
+        (await failing).Text.ShouldContain("deadline exceeded");
+        await _etcd.SendAsync(Delete("again/holder"));
+        (await CountAsync((await later).Key.ToStringUtf8())).ShouldBe(1);
+    }
+
+    [Test]
+    public async Task A_lock_call_that_is_late_by_any_margin_leaves_no_key()
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        var lease = await _etcd.GrantAsync();
+        for (var us = 100; us < 50_000; us += us / 8)
+        {
+            var request = new LockRequest { Name = Bytes($"late{us}"), Lease = lease };
+            var reply = await http.SendAsync("POST /v3/lock/lock", request.ToString(), $"Grpc-Timeout: {us}u");
+            var isLate = reply.Text.Contains("\"error\"", StringComparison.Ordinal);
+            (await CountAsync($"late{us}/*")).ShouldBe(isLate ? 0 : 1, reply.Text);
+        }
+    }
+
     [TestCase("Auth/UserAdd", "kvctl token")]
     [TestCase("Cluster/MemberRemove", "kvctl cluster")]
     [TestCase("Maintenance/Snapshot", "kvctl snapshot save")]
@@ -224,6 +274,8 @@ internal sealed class EtcdDataTests
         using var response = await StatusAsync(target, isCompressed: false);
         response.TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
     }
+
+    private async Task<long> CountAsync(string keys) => (await _etcd.SendAsync(Range(keys))).Count;
 
     private async Task<HttpResponseMessage> StatusAsync(string target, bool isCompressed)
     {

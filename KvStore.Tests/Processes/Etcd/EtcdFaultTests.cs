@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Grpc.Core;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Tests.Processes.Api;
@@ -44,11 +45,13 @@ internal sealed class EtcdFaultTests
         await etcd.PutAsync("k", "1");
         using var stream = (await etcd.WatchAsync(Watch("k"))).Stream;
         etcd.Headers.Add("hasleader", "true");
+        using var requiring = (await etcd.WatchAsync(Watch("k"))).Stream;
         using var renewals = etcd.Open<LeaseResponse>("Lease/LeaseKeepAlive");
         await renewals.SendAsync(new LeaseId { ID = await etcd.GrantAsync() });
         await renewals.NextAsync();
         foreach (var other in _cluster.Nodes.Where((_, node) => node != primary)) other.Kill();
         (await RefusalOf(stream.NextAsync())).ShouldStartWith($"{StatusCode.Unavailable}");
+        (await RefusalOf(requiring.NextAsync())).ShouldBe("Unavailable: etcdserver: no leader");
         (await RefusalOf(renewals.NextAsync())).ShouldBe("Unavailable: etcdserver: no leader");
         foreach (var refusal in await Task.WhenAll(RefusalOf(etcd.GetAsync("k")), RefusalOf(etcd.PutAsync("k", "2"))))
             refusal.ShouldBe("Unavailable: etcdserver: no leader");
@@ -58,6 +61,68 @@ internal sealed class EtcdFaultTests
         (await http.SendAsync("GET /readyz")).Expect(503).Text.ShouldContain("[-]linearizable_read failed: etcdserver: no leader");
         foreach (var path in (string[])["/livez", "/readyz?exclude=linearizable_read"]) (await http.SendAsync($"GET {path}")).Expect(200);
         (await etcd.CallAsync<HealthCheckResponse>("Health/Check", new HealthCheckRequest())).Status.ShouldBe(HealthCheckResponse.Types.Status.NotServing);
+    }
+
+    [Test]
+    public async Task A_starting_node_ends_no_stream_with_the_text_at_which_clients_give_up()
+    {
+        foreach (var node in _cluster.Nodes) node.Kill();
+        _cluster.Nodes[0].Start();
+        await Eventually.HoldsAsync(async () =>
+        {
+            using var early = _cluster.Etcd();
+            return await SucceedsAsync(early.CallAsync<AuthStatusResponse>("Auth/AuthStatus", new EmptyRequest()));
+        });
+        using var etcd = _cluster.Etcd();
+        etcd.Headers.Add("hasleader", "true");
+        using var idle = etcd.Open<LeaseResponse>("Lease/LeaseKeepAlive");
+        using var renewals = etcd.Open<LeaseResponse>("Lease/LeaseKeepAlive");
+        await renewals.SendAsync(new LeaseId { ID = 1 });
+        var ending = Task.WhenAll(RefusalOf(etcd.WatchAsync(Watch("k"))), RefusalOf(renewals.NextAsync()));
+        var held = Stopwatch.StartNew();
+        (await RefusalOf(etcd.PutAsync("k"))).ShouldBe("Unavailable: etcdserver: no leader");
+        held.Elapsed.ShouldBeGreaterThan(TimeSpan.FromSeconds(3));
+        var refusals = await ending;
+        refusals.ShouldAllBe(refusal => refusal == "Unavailable: kvd: this node reaches no primary");
+
+        _cluster.Nodes[1].Start();
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.GetAsync("k")), TimeSpan.FromMinutes(1));
+        await idle.SendAsync(new LeaseId { ID = 1 });
+        (await idle.NextAsync()).ID.ShouldBe(1);
+    }
+
+    /// <summary>The outage outlasts the impatient candidates, and the first attempts to delete their keys.</summary>
+    [Test]
+    public async Task A_campaign_waits_through_an_outage_and_one_that_has_failed_never_wins()
+    {
+        var own = (await _cluster.EtcdPrimaryAsync() + 1) % 3;
+        using var etcd = _cluster.Etcd(own);
+        using var impatient = new EtcdClient(_cluster.EtcdUrl(own)) { Timeout = TimeSpan.FromSeconds(6) };
+        etcd.Headers.Add("hasleader", "true");
+        var leases = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => etcd.GrantAsync()));
+        var leader = (await CampaignAsync(etcd, leases[0])).Leader;
+        var failing = CampaignAsync(impatient, leases[1]);
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 2);
+        var waiting = CampaignAsync(etcd, leases[2]);
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 3);
+
+        var others = _cluster.Nodes.Where((_, node) => node != own).ToList();
+        others.ForEach(node => node.Signal(BackgroundProcess.SigStop));
+        await Task.WhenAll(RefusalOf(failing), RefusalOf(CampaignAsync(impatient, leases[3])));
+        for (var i = 0; i < 2; i++) await RefusalOf(etcd.GetAsync("k"));
+        others.ForEach(node => node.Signal(BackgroundProcess.SigCont));
+
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.PutAsync("k")));
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).SequenceEqual([leases[0], leases[2]]));
+        await etcd.CallAsync<EmptyResponse>("Election/Resign", new LeaderUpdate { Leader = leader });
+        (await waiting).Leader.Lease.ShouldBe(leases[2]);
+        (await QueueAsync()).ShouldBe([leases[2]]);
+
+        async Task<List<long>> QueueAsync()
+        {
+            var queue = await etcd.SendAsync(new RangeRequest(Range("boss/*")) { SortTarget = SortTarget.Create });
+            return [.. queue.Kvs.Select(record => record.Lease)];
+        }
     }
 
     [Test]
@@ -106,4 +171,8 @@ internal sealed class EtcdFaultTests
         (await etcd.GetAsync("k", first)).ShouldBe("1");
         (await etcd.PutAsync("k", "3")).ShouldBe(first + 2);
     }
+
+    private static Task<CampaignResponse> CampaignAsync(EtcdClient etcd, long lease) =>
+        etcd.CallAsync<CampaignResponse>(
+            "Election/Campaign", new CampaignRequest { Name = Bytes("boss"), Lease = lease });
 }

@@ -55,7 +55,8 @@ internal sealed class EtcdLimitTests
     public async Task Many_large_responses_at_once()
     {
         for (var i = 0; i < 20; i++) await _etcd.PutAsync($"large/{i:D2}", new string('x', 1 << 20));
-        (await RefusalOf(_etcd.SendAsync(new RangeRequest(Range("large/*")) { SortOrder = SortOrder.Descend }))).ShouldContain("read the range in pages");
+        (await RefusalOf(_etcd.SendAsync(new RangeRequest(Range("large/*")) { SortOrder = SortOrder.Descend })))
+            .ShouldMatch("15 MiB.*descending.*read the range in pages");
         using var http = new ApiClient(_cluster.EtcdUrl(0));
         var json = JsonFormatter.Default.Format(Range("large/0*"));
         var replies = await Task.WhenAll(Enumerable.Range(0, 60).Select(async _ => (await http.SendAsync("POST /v3/kv/range", json)).Status));
