@@ -59,8 +59,9 @@ internal static class ChildProcess
             if (options.SparesDaemons) channel.Send(new GuardMessage(GuardMessageKind.SpareDaemons));
             int guard;
             using (guardsEnd) guard = StartGuard(command, options, guardsEnd, context);
+            using var suspension = ProcessStatus.Own.HasTerminal ? new Suspension() : null;
             var ended = Task.Factory.StartNew(
-                () => AwaitReport(channel, guard, options.SparesDaemons),
+                () => AwaitReport(channel, guard, options.SparesDaemons, suspension),
                 default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             s_isServing = true;
             await SuperviseAsync(channel, options, ended);
@@ -101,6 +102,10 @@ internal static class ChildProcess
         return command.Failure(spawn.Replace());
     }
 
+    /// <summary>After `fg` the runtime would restore the terminal's settings, over those of the command.</summary>
+    public static PosixSignalRegistration KeepTerminalSettings() =>
+        PosixSignalRegistration.Create(PosixSignal.SIGCONT, signal => signal.Cancel = true);
+
     private static List<PosixSignalRegistration> Forward(GuardChannel channel) =>
     [
         .. s_forwarded.Select(number => PosixSignalRegistration.Create((PosixSignal)number, signal =>
@@ -112,8 +117,7 @@ internal static class ChildProcess
             channel.Send(new GuardMessage(GuardMessageKind.Signal, number));
         })),
 
-        // After `fg` the runtime would restore the terminal's settings, over those of the command.
-        PosixSignalRegistration.Create(PosixSignal.SIGCONT, signal => signal.Cancel = true),
+        KeepTerminalSettings(),
     ];
 
     private static int StartGuard(ChildCommand command, ChildOptions options, GuardChannel channel, CtlContext context)
@@ -201,9 +205,11 @@ internal static class ChildProcess
         }
     }
 
-    private static GuardMessage AwaitReport(GuardChannel channel, int guard, bool sparesDaemons)
+    private static GuardMessage AwaitReport(GuardChannel channel, int guard, bool sparesDaemons, Suspension? suspension)
     {
-        var report = channel.Receive(waits: true)!.Value;
+        GuardMessage report;
+        while ((report = channel.Receive(waits: true)!.Value).Kind == GuardMessageKind.Stopped)
+            suspension?.Follow((int)report.Value);
         while (Wait(guard, out _, 0) < 0 && Marshal.GetLastPInvokeError() == InterruptedCall) continue;
 
         // As the first process of a container, kvctl inherits the daemons, and must reap those that have ended.

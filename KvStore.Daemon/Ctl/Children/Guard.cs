@@ -17,6 +17,7 @@ namespace KvStore.Daemon.Ctl.Children;
 /// </list>
 /// Without a terminal, the command gets a process group of its own. With one, it stays in kvctl's group, so that input, Ctrl-C, Ctrl-Z and pipelines work as
 /// they would without kvctl. The guard always leaves that group, because a signal to the whole job must not stop or kill it.
+/// On a terminal, kvctl stops and continues with the command (<see cref="Suspension"/>).
 /// </summary>
 internal sealed unsafe class Guard
 {
@@ -49,6 +50,7 @@ internal sealed unsafe class Guard
     private bool _isToldToStop;
     private bool _hasGraceUntilDeadline;
     private int _command;
+    private bool _isCommandStopped;
     private bool _isTerminating;
     private GuardMessage? _report;
 
@@ -153,15 +155,23 @@ internal sealed unsafe class Guard
     private bool Reap()
     {
         int pid;
-        while ((pid = ProcessCalls.Wait(-1, out var status, NoHang)) > 0)
-        {
-            if (pid != _command || _report is not null) continue;
-            _report = new GuardMessage(GuardMessageKind.Ended, status);
-            _lingerEndNs = BootTimeNs() + (_isToldToStop ? 0 : LingerNs);
-            _graceEndNs = _lingerEndNs + GraceNs;
-        }
-
+        while ((pid = ProcessCalls.Wait(-1, out var status, NoHang | (_start.HasTerminal ? StopsAndContinues : 0))) > 0)
+            if (pid == _command && _report is null) OnCommandChanged(status);
         return pid == 0 && (_report is null || _sessions is [] || ProcessStatus.Descendants(_sessions).Count > 0);
+    }
+
+    private void OnCommandChanged(int waitStatus)
+    {
+        const int Continued = 0xFFFF, Stopped = 0x7F;
+
+        // waitpid omits that a command has continued if it has also ended.
+        if (_isCommandStopped) _ = Kill(_start.Parent, SigCont);
+        _isCommandStopped = (waitStatus & 0xFF) == Stopped;
+        if (_isCommandStopped) _channel.Send(new GuardMessage(GuardMessageKind.Stopped, _command));
+        if (_isCommandStopped || waitStatus == Continued) return;
+        _report = new GuardMessage(GuardMessageKind.Ended, waitStatus);
+        _lingerEndNs = BootTimeNs() + (_isToldToStop ? 0 : LingerNs);
+        _graceEndNs = _lingerEndNs + GraceNs;
     }
 
     /// <returns>False if kvctl has gone.</returns>

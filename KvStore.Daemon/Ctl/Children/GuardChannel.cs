@@ -34,6 +34,9 @@ internal enum GuardMessageKind : long
 
     /// <summary>From the guard: the command could not be started, with this errno.</summary>
     NotStarted,
+
+    /// <summary>From the guard, on a terminal: the command, which has this pid, has stopped.</summary>
+    Stopped,
 }
 
 [StructLayout(LayoutKind.Sequential)]

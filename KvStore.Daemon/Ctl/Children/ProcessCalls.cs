@@ -6,13 +6,16 @@ namespace KvStore.Daemon.Ctl.Children;
 internal static unsafe partial class ProcessCalls
 {
     public const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigUsr2 = 12, SigPipe = 13, SigAlrm = 14, SigTerm = 15;
-    public const int SigChld = 17, SigTstp = 20, SigTtin = 21, SigTtou = 22;
+    public const int SigChld = 17, SigCont = 18, SigTstp = 20, SigTtin = 21, SigTtou = 22;
 
     public const nint DefaultHandler = 0, IgnoreHandler = 1;
 
     public const int NotPermitted = 1, NoSuchFile = 2, InterruptedCall = 4, BadFormat = 8, AccessDenied = 13;
 
     public const int CloseOnExec = 0x80000, NonBlocking = 0x800, NoHang = 1, BootClock = 7;
+
+    /// <summary>The options of waitpid that also report a child that has stopped or continued.</summary>
+    public const int StopsAndContinues = 2 | 8;
 
     private const string Libc = "libc.so.6";
     private const int SetChildSubreaper = 36;
@@ -40,6 +43,12 @@ internal static unsafe partial class ProcessCalls
 
     [LibraryImport(Libc, EntryPoint = "signal")]
     public static partial nint SetHandler(int signal, nint handler);
+
+    [LibraryImport(Libc, EntryPoint = "sigaction")]
+    public static partial int ExchangeAction(int signal, long* action, long* old);
+
+    [LibraryImport(Libc, EntryPoint = "pthread_sigmask")]
+    public static partial int SetThreadMask(int how, in SignalSet signals, out SignalSet old);
 
     [LibraryImport(Libc, EntryPoint = "waitpid", SetLastError = true)]
     public static partial int Wait(int pid, out int status, int options);

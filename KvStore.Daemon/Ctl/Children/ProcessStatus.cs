@@ -9,6 +9,8 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
 {
     public static ProcessStatus Own => Of(Environment.ProcessId) ?? default;
 
+    public bool IsStopped { get; private init; }
+
     public bool HasTerminal => Terminal != 0;
 
     public bool IsInForeground => HasTerminal && Group == ForegroundGroup;
@@ -27,15 +29,18 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
     }
 
     /// <summary>Null if the process has ended, or is hidden from this user.</summary>
-    private static ProcessStatus? Of(int pid)
+    public static ProcessStatus? Of(int pid)
     {
         try
         {
             // The name stands in parentheses, and may contain any character.
             var text = File.ReadAllText($"/proc/{pid}/stat");
             if (text[(text.LastIndexOf(')') + 1)..].Split(' ', 8)
-                is not [_, _, var parent, var group, var session, var terminal, var foreground, _]) return null;
-            return new(pid, Number(parent), Number(group), Number(session), Number(terminal), Number(foreground));
+                is not [_, var state, var parent, var group, var session, var terminal, var foreground, _]) return null;
+            return new(pid, Number(parent), Number(group), Number(session), Number(terminal), Number(foreground))
+            {
+                IsStopped = state == "T",
+            };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

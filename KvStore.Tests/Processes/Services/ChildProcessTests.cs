@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
+using KvStore.Daemon.Ctl.Children;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.BackgroundProcess;
@@ -117,16 +118,38 @@ internal sealed class ChildProcessTests : ServiceFixture
     {
         const string Script =
             "trap 'echo interrupted$((n+=1))' INT; echo ready$((1+1)); while :; do read line && echo got-$line; [ \"$line\" = q ] && exit 7; done";
-        using var terminal = new BackgroundProcess(
-            $"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"SCRIPT={Script}", "SHELL=/bin/sh", "HISTFILE=", "PS1=$?>", "TERM=dumb",
-            "script", "-qec", "exec bash --norc -i", "/dev/null");
-        terminal.Type($"PS1='status $?>'; kvctl lock {Key} -- sh -c \"$SCRIPT\"\n");
+        using var terminal = LockOnTerminal(Script);
         terminal.Prints("ready2").Type("one\n");
         terminal.Prints("got-one").Type("\x1a");
         terminal.Prints("status 148>").Type("fg\ntwo\n");
         terminal.Prints("got-two").Type("\x03");
         terminal.Prints("interrupted1").Type("q\n");
         terminal.Prints("status 7>").Out.ShouldNotContain("interrupted2");
+        ValueOf(Key).ShouldBeNull();
+    }
+
+    /// <summary>Like an editor, the command handles Ctrl-Z, uses the terminal, and then stops itself.</summary>
+    [TestCase("TSTP")]
+    [TestCase("STOP")]
+    public void The_shell_gets_the_terminal_back_only_when_the_command_has_stopped(string signal)
+    {
+        using var terminal = LockOnTerminal(
+            "trap 'echo handling$((1+1))' TSTP; echo ready$((1+1)); until read line; do :; done; "
+            + $"trap - TSTP; echo got-$line; kill -{signal} $$; exit 7");
+        terminal.Prints("ready2").Type("\x1a");
+        terminal.Prints("handling2").Type("one\n");
+        terminal.Prints("got-one").Prints("status 148>").Type("fg\n");
+        terminal.Prints("status 7>");
+    }
+
+    [Test]
+    public void A_stopped_kvctl_continues_when_only_its_command_is_continued()
+    {
+        using var terminal = LockOnTerminal("echo pid=$$=; kill -STOP $$");
+        var command = int.Parse(terminal.Prints("status 148>").Out.Split("pid=")[1].Split('=')[0], provider: null);
+        var kvctl = ProcessStatus.Of(ProcessStatus.Of(command)!.Value.Parent)!.Value.Parent;
+        Signal(command, SigCont);
+        Eventually.Holds(() => !IsAlive(kvctl));
         ValueOf(Key).ShouldBeNull();
     }
 
@@ -177,5 +200,15 @@ internal sealed class ChildProcessTests : ServiceFixture
         if (File.Exists($"{KvdBinary.Path}.dll")) Assert.Ignore("only a native build knows what it has inherited");
         var command = $"kvctl {wrapper} -- sh -c 'kill -PIPE $$'; echo $?";
         Shell($"{command}; trap '' PIPE; {command}").Out.ShouldBe("141\n0\n");
+    }
+
+    /// <summary>Types the command into an interactive shell, whose prompt shows the last status.</summary>
+    private BackgroundProcess LockOnTerminal(string script)
+    {
+        var terminal = new BackgroundProcess(
+            $"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"SCRIPT={script}", "SHELL=/bin/sh", "HISTFILE=", "TERM=dumb",
+            "script", "-qec", "exec bash --norc -i", "/dev/null");
+        terminal.Type($"PS1='status $?>'; kvctl lock {Key} -- sh -c \"$SCRIPT\"\n");
+        return terminal;
     }
 }
