@@ -19,10 +19,13 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
     /// kvctl ignores SIGPIPE, posix_spawn ignores the two signals that glibc reserves, and an ignored SIGCHLD would
     /// discard exit statuses. Any other signal that was ignored at the start stays so, as nohup and systemd expect.
     /// </summary>
-    private static SignalSet Defaults =>
+    private static SignalSet UsualDefaults =>
         PipeSignal.WasIgnored ? SignalSet.Of(SigChld, 32, 33) : SignalSet.Of(SigPipe, SigChld, 32, 33);
 
     public SignalSet Blocked { get; init; }
+
+    /// <summary>Further signals that get their default action, although this process ignores them.</summary>
+    public SignalSet Defaults { get; init; }
 
     public bool HasOwnGroup { get; init; }
 
@@ -50,7 +53,7 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
         try
         {
             _ = SetFlags(attributes, (short)(SetDefaults | SetMask | (HasOwnGroup ? SetGroup : 0)));
-            _ = SetDefaultSignals(attributes, Defaults);
+            _ = SetDefaultSignals(attributes, new SignalSet(UsualDefaults.Bits | Defaults.Bits));
             var blocked = Blocked;
             _ = SetBlockedSignals(attributes, in blocked);
             pid = 0;

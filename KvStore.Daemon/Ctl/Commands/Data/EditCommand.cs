@@ -1,13 +1,12 @@
 using System.CommandLine;
-using System.Diagnostics;
+using System.Runtime.InteropServices;
 using System.Text.Json;
-using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Input;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -17,6 +16,9 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 /// <summary>`edit KEY`: opens a value in the user's editor, and saves it unless the key has changed meanwhile.</summary>
 internal sealed class EditCommand : CtlCommand
 {
+    /// <summary>The launcher of a graphical editor takes up to this long to hand the file over.</summary>
+    private static readonly TimeSpan s_immediateReturn = TimeSpan.FromSeconds(2);
+
     private readonly Argument<string> _key = Parameters.Name("KEY", "key to edit or create");
     private readonly Option<bool> _force = Parameters.Flag("--force", "save an emptied file or broken JSON without a question");
     private readonly PlanOptions _plan = new();
@@ -44,26 +46,21 @@ internal sealed class EditCommand : CtlCommand
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         plan.Add(key, stored);
 
-        // Editors choose their syntax by the extension.
-        var directory = Directory.CreateTempSubdirectory("kvctl-edit-");
-        var extension = Path.GetExtension(KeyText.Display(key)) is { Length: <= 12 } end && end.Skip(1).All(char.IsAsciiLetterOrDigit) ? end : "";
-        var (path, isSaved) = (Path.Combine(directory.FullName, $"value{extension}"), false);
+        // A hangup must not leave the value behind in a file.
+        var hangup = new CancellationTokenSource();
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted, hangup.Token);
+        using var registration = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            hangup.Cancel();
+        });
         try
         {
-            await File.WriteAllBytesAsync(path, stored.Value, context.Interrupted);
-            File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
-            var edited = await EditAsync(path, context);
-            var value = WithEndOf(stored.Value.Span, edited);
-            if (!parse.GetValue(_force) && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
-            var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
-            if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
-                await new PlanWriter([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
-            isSaved = true;
+            await EditAsync(client, key, stored, plan, parse.GetValue(_force), context.Until(ending.Token));
         }
-        finally
+        catch (Exception) when (hangup.IsCancellationRequested)
         {
-            if (!isSaved && HasOtherText(path, stored.Value.Span)) context.Say($"kvctl: your text is in {path}");
-            else directory.Delete(recursive: true);
+            return ExitCode.BySignal(ProcessCalls.SigHup);
         }
 
         var result = PlanDocument.Of(plan, isPlan: false);
@@ -71,19 +68,48 @@ internal sealed class EditCommand : CtlCommand
         return ExitCode.Done;
     }
 
-    private static bool HasOtherText(string path, ReadOnlySpan<byte> value) =>
-        new FileInfo(path) is { Exists: true, Length: > 0 and var length } && (length != value.Length || !value.SequenceEqual(InputFile.ReadBytes(path)));
-
-    /// <summary>The shell reads the variable, which may have options. It gets the path as an argument, never as code.</summary>
-    private static async Task<byte[]> EditAsync(string path, CtlContext context)
+    private static async Task EditAsync(
+        KvClient client, byte[] key, ReadResult stored, KeyPlan plan, bool isForced, CtlContext context)
     {
-        var editor = ((string[])["VISUAL", "EDITOR"]).Select(context.Streams.Environment).FirstOrDefault(name => !string.IsNullOrWhiteSpace(name)) ?? "vi";
-        using var process = Process.Start("/bin/sh", ["-c", $"{editor} \"$1\"", "sh", path]);
-        await process.WaitForExitAsync(CancellationToken.None);
-        if (process.ExitCode != 0 || !File.Exists(path))
-            throw new IOException($"the editor '{editor}' has failed with status {process.ExitCode}, so nothing was changed. EDITOR names another one");
-        if (new FileInfo(path).Length > Limits.ValueBytes) throw new UsageException($"a value has at most {Limits.ValueBytes >> 20} MiB");
-        return InputFile.ReadBytes(path);
+        var (file, isSaved) = (EditedFile.Create(key, stored.Value), false);
+        try
+        {
+            var edited = await RunEditorAsync(file, stored.Value, context);
+            var value = WithEndOf(stored.Value.Span, edited);
+            if (!isForced && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
+            var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
+            if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
+                await new PlanWriter([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
+            isSaved = true;
+        }
+        finally
+        {
+            if (file.Remove(isSaved) is { } rest) context.Say($"kvctl: {rest}");
+        }
+    }
+
+    private static async Task<byte[]> RunEditorAsync(EditedFile file, ReadOnlyMemory<byte> value, CtlContext context)
+    {
+        var (editor, time) = (Editor.Of(context.Streams.Environment), context.Streams.Time);
+        var start = time.GetTimestamp();
+        var exit = await editor.RunAsync(file.Location, context.Interrupted);
+        var isImmediate = time.GetElapsedTime(start) < s_immediateReturn;
+        if (!exit.IsSuccess)
+        {
+            throw new IOException(
+                $"the editor '{editor.Command}' has failed with status {exit.Code}, so nothing was changed. "
+                + "EDITOR names another one");
+        }
+
+        var edited = file.Read();
+        if (isImmediate && value.Span.SequenceEqual(edited))
+        {
+            context.Say(
+                $"kvctl: the editor '{editor.Command}' has returned at once. An editor with its own window must wait "
+                + "until you close the file, as with EDITOR='code --wait'");
+        }
+
+        return edited;
     }
 
     /// <summary>Most editors add a final line feed, and some remove it.</summary>
