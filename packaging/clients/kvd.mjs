@@ -8,15 +8,20 @@ import { hostname } from "node:os";
 const TRANSIENT = [0, 429, 502, 503, 504];
 /** The outcomes that the cluster stores under an idempotency key. They hold for all attempts. */
 const VERDICTS = ["condition_failed", "not_a_number", "lease_gone"];
+/** Without one of these parameters, a node would take a default, such as all keys. */
+const REQUIRED = ["key", "prefix", "by"];
 /** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
 const POLL_MS = 10_000;
+/** The least time that a request gets at the end of a lock's wait, and for a release. */
+const LAST_MS = 2000;
 const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
  * @typedef {string | Uint8Array} Value
- * @typedef {Record<string, string | number | null | undefined>} Query
+ * @typedef {number | bigint} Amount
+ * @typedef {Record<string, string | Amount | null | undefined>} Query
  * @typedef {{status: number, headers: Headers, body: Uint8Array}} Reply
  * @typedef {{headers?: Record<string, string>, body?: Value, waitMs?: number, timeoutMs?: number,
  *   signal?: AbortSignal}} RequestOptions
@@ -63,9 +68,8 @@ export class Client {
   /** @param {string[]} urls @param {{token?: string, timeoutMs?: number}} options */
   constructor(urls, options = {}) {
     const { token, timeoutMs = 15_000 } = only(options, "token", "timeoutMs");
-    if (!Array.isArray(urls) || urls.length === 0 || !urls.every(url => /^https?:\/\//.test(url))) {
-      throw new TypeError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]');
-    }
+    checkUrls(urls);
+    if (token && /\p{Control}/u.test(token.trim())) throw new TypeError("the token must be one line of text");
     this.#urls = urls.map(url => url.replace(/\/$/, ""));
     this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : undefined;
     this.#timeoutMs = timeoutMs;
@@ -111,15 +115,19 @@ export class Client {
   }
 
   /**
-   * Returns the counter's new value, which is exact up to 2^53. If that would be out of bounds, it changes nothing and
-   * returns null.
-   * @param {string} key @param {number} by @param {{min?: number, max?: number, ttlMs?: number}} options
+   * Returns the counter's new value: a number, or from 2^53 on a BigInt. If that would be out of bounds, it changes
+   * nothing and returns null. A bound of null is no bound.
+   * @param {string} key @param {Amount} by @param {{min?: Amount | null, max?: Amount | null, ttlMs?: number}} options
    */
   async add(key, by = 1, options = {}) {
-    if (by === null) throw new TypeError("the amount must be a number, not null");
+    // Before the options, undefined is JavaScript's way to ask for the default.
+    if (arguments.length === 2 && arguments[1] === undefined) throw new TypeError("the amount must not be undefined");
     const { min, max, ttlMs } = only(options, "min", "max", "ttlMs");
+    checkDefined(options, "ttlMs");
     const reply = await unlessConditionFails(this.#write("POST", "add/", { key, by, min, max, ttl: duration(ttlMs) }));
-    return reply && Number(documentsOf(reply)[0].sum);
+    if (reply === null) return null;
+    const [{ sum }] = documentsOf(reply);
+    return Number.isSafeInteger(Number(sum)) ? Number(sum) : BigInt(sum);
   }
 
   /**
@@ -128,7 +136,11 @@ export class Client {
    * @param {Record<string, unknown>[]} operations
    */
   async batch(operations) {
-    return await unlessConditionFails(this.#write("POST", "batch", {}, JSON.stringify(operations))) !== null;
+    for (const operation of [operations].flat()) {
+      checkDefined(operation, "ttl", "print_old", ...operation.op === "add" ? [] : ["value"]);
+    }
+    const body = JSON.stringify(operations, (_, value) => typeof value === "bigint" ? String(value) : value);
+    return await unlessConditionFails(this.#write("POST", "batch", {}, body)) !== null;
   }
 
   /**
@@ -181,7 +193,8 @@ export class Client {
 
   /**
    * Acquires a lock, runs the work, releases the lock, and returns the work's result.
-   * Throws "condition_failed" if the lock is still held after `waitMs`.
+   * Throws "condition_failed" if the lock is still held after `waitMs`. An outage prolongs the wait by up to 3 seconds.
+   * A `waitMs` of 0 makes one request, with the usual timeout.
    *
    * Stop working when `lost` is aborted. A paused process runs on before it notices. So put `check` into each batch,
    * and pass `fence` to other systems.
@@ -195,8 +208,11 @@ export class Client {
     const until = performance.now() + waitMs;
     let held;
     for (let pollMs = 0; !held; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
-      held = await this.#acquire(key, ttlMs, pollMs, signal).catch(async error => {
-        if (hasStatus(error, [412]) && await this.#hasPlainRecord(key, signal)) {
+      // A request's last attempt may begin just before its timeout, so a request gets only half of the rest.
+      const restMs = Math.max(0, until - performance.now() - pollMs);
+      const timeoutMs = waitMs > 0 ? Math.min(this.#timeoutMs, restMs / 2 + LAST_MS) : this.#timeoutMs;
+      held = await this.#acquire(key, ttlMs, { waitMs: pollMs, timeoutMs, signal }).catch(async error => {
+        if (hasStatus(error, [412]) && await this.#hasPlainRecord(key, { timeoutMs, signal })) {
           throw new KvdError(error.code, NOT_A_LOCK, error.status, error.outcome);
         }
         if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
@@ -209,25 +225,26 @@ export class Client {
     }
   }
 
-  /** @param {string} key @param {AbortSignal} [signal] */
-  async #hasPlainRecord(key, signal) {
-    const reply = await this.#request("GET", "keys/", { key, read: "quorum" }, { signal }).catch(() => null);
+  /** @param {string} key @param {RequestOptions} options */
+  async #hasPlainRecord(key, options) {
+    const reply = await this.#request("GET", "keys/", { key, read: "quorum" }, options).catch(() => null);
     return reply?.status === 200 && !reply.headers.has("Kvd-Lease");
   }
 
-  /** @param {string} key @param {number} ttlMs @param {number} waitMs @param {AbortSignal} [signal] */
-  async #acquire(key, ttlMs, waitMs, signal) {
+  /** @param {string} key @param {number} ttlMs @param {RequestOptions} timing */
+  async #acquire(key, ttlMs, timing) {
     // After a lost response, the lock of that attempt blocks the next until its time to live ends.
-    const options = { body: hostname(), waitMs, signal };
+    const options = { body: hostname(), ...timing };
     const reply = await this.#request("POST", "locks/", { key, ttl: duration(ttlMs) }, options);
     const [{ lease, fence }] = documentsOf(reply);
     const lost = new AbortController();
     const release = async () => {
       lost.abort();
-      // If the cluster does not answer, the lock expires.
-      await this.#request("DELETE", "locks/", { key, lease }).catch(() => {});
+      // If the cluster does not answer soon, the lock expires.
+      const timeoutMs = Math.min(this.#timeoutMs, Math.max(LAST_MS, ttlMs / 10));
+      await this.#request("DELETE", "locks/", { key, lease }, { timeoutMs }).catch(() => {});
     };
-    await this.#keep({ key, lease }, ttlMs, lost).catch(async error => {
+    await this.#keep({ key, lease }, ttlMs, lost, timing.timeoutMs).catch(async error => {
       await release();
       throw error;
     });
@@ -237,21 +254,21 @@ export class Client {
 
   /**
    * Renews a lock once, and then in the background until it is lost.
-   * @param {Query} lease @param {number} ttlMs @param {AbortController} lost
+   * @param {Query} lease @param {number} ttlMs @param {AbortController} lost @param {number} [firstTimeoutMs]
    */
-  async #keep(lease, ttlMs, lost) {
+  async #keep(lease, ttlMs, lost, firstTimeoutMs) {
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let expiry;
     lost.signal.addEventListener("abort", () => clearTimeout(expiry));
-    const renew = async () => {
+    const renew = async (mostMs = Infinity) => {
       // The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
       const stopAt = performance.now() + ttlMs * 2 / 3;
-      await this.#request("PUT", "locks/", lease, { timeoutMs: ttlMs * 2 / 5, signal: lost.signal });
+      await this.#request("PUT", "locks/", lease, { timeoutMs: Math.min(mostMs, ttlMs * 2 / 5), signal: lost.signal });
       clearTimeout(expiry);
       if (!lost.signal.aborted) expiry = setTimeout(() => lost.abort(), stopAt - performance.now());
     };
     // The request for the lock may have waited, so only a renewal tells from when the time to live counts.
-    await renew();
+    await renew(firstTimeoutMs);
     void (async () => {
       while (await sleep(ttlMs / 5, lost.signal)) {
         await renew().catch(error => hasStatus(error, TRANSIENT) || lost.abort(error));
@@ -357,6 +374,33 @@ function only(options, ...names) {
 }
 
 /**
+ * Refuses fields that would be left out of the request, such as the condition `if_version: old?.revision`.
+ * @param {object} fields @param {...string} optional
+ */
+function checkDefined(fields, ...optional) {
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === undefined && !optional.includes(name)) throw new TypeError(`${name} must not be undefined`);
+  }
+}
+
+/**
+ * No message repeats a URL, which may contain a secret.
+ * @param {string[]} urls
+ */
+function checkUrls(urls) {
+  const isList = Array.isArray(urls) && urls.length > 0;
+  if (isList && urls.some(url => /^\w+:\/\/[^/]*@/.test(url))) {
+    throw new TypeError("a URL must not contain a user or a password: pass the secret as the option token");
+  }
+  try {
+    if (isList && urls.every(url => /^https?:\/\//.test(url) && new URL(url))) return;
+  } catch {
+    // The error of the parser contains the URL.
+  }
+  throw new TypeError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]');
+}
+
+/**
  * Refuses values that fetch would convert to other bytes.
  * @param {Value} value
  */
@@ -415,7 +459,11 @@ function bytes(field) {
 
 /** @param {Query} query */
 function encode(query) {
-  const given = Object.entries(query).filter(([, value]) => value !== null && value !== undefined);
+  const given = Object.entries(query).filter(([name, value]) => {
+    if (value !== null && value !== undefined) return true;
+    if (REQUIRED.includes(name)) throw new TypeError(`the argument '${name}' must not be ${value}`);
+    return false;
+  });
   return given.map(([name, value]) => {
     if (typeof value === "object") throw new TypeError(`the ${name} must not be an object`);
     const escaped = String(value).replace(/([\udc80-\udcff])|[^\udc80-\udcff]+/gu,

@@ -25,9 +25,14 @@ from typing import Any, NamedTuple
 _TRANSIENT = {0, 429, 502, 503, 504}
 # The outcomes that the cluster stores under an idempotency key. They hold for all attempts.
 _VERDICTS = {"condition_failed", "not_a_number", "lease_gone"}
+# Without one of these parameters, a node would take a default, such as all keys.
+_REQUIRED = ("key", "prefix", "by")
 # A node that hangs delays a watch or a lock for this many seconds, plus the time of one attempt.
 _POLL_SECONDS = 10.0
+# The least time that a request gets at the end of a lock's wait, and for a release.
+_LAST_SECONDS = 2.0
 _NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
+_UNTRUSTED = ". ca_file must name the output of 'kvctl cluster ca'"
 
 
 class KvdError(Exception):
@@ -76,15 +81,15 @@ class Client:
 
     def __init__(self, urls: Sequence[str], token: str | None = None, ca_file: str | None = None,
                  timeout: float = 15) -> None:
-        self._urls = [urllib.parse.urlsplit(url) for url in urls]
-        if not self._urls or any(url.scheme not in ("http", "https") for url in self._urls):
-            raise ValueError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]')
+        self._urls = _parse_urls(urls)
+        if token and not token.strip().isprintable():
+            raise ValueError("the token must be one line of text")
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else {}
         self._tls = ssl.create_default_context(cafile=ca_file)
         self._timeout = timeout
         self._node = 0
         self._pid = os.getpid()
-        self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in urls]
+        self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self._urls]
 
     def get(self, key: str) -> Record | None:
         """Returns None if the key has no record."""
@@ -159,17 +164,25 @@ class Client:
                 time.sleep(1)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:
-        """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`."""
+        """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
+
+        An outage prolongs the wait by up to 3 seconds. A `wait` of 0 makes one request, with the usual timeout.
+        """
+        if ttl is None:
+            raise TypeError("a lock needs a ttl, not None")
         until = time.monotonic() + wait
         poll = 0.0
         while True:
+            # A request's last attempt may begin just before its timeout, so a request gets only half of the rest.
+            rest = max(0, until - time.monotonic() - poll)
+            timeout = min(self._timeout, rest / 2 + _LAST_SECONDS) if wait > 0 else self._timeout
             try:
                 query = {"key": key, "ttl": _duration(ttl)}
                 # After a lost response, the lock of that attempt blocks the next until its time to live ends.
-                reply = self._request("POST", "locks/", query, body=socket.gethostname().encode(), wait=poll)
-                return Lock(self, key, ttl, reply)
+                reply = self._request("POST", "locks/", query, {}, socket.gethostname().encode(), poll, timeout)
+                return Lock(self, key, ttl, reply, timeout)
             except KvdError as error:
-                if error.status == 412 and self._has_plain_record(key):
+                if error.status == 412 and self._has_plain_record(key, timeout):
                     raise KvdError(error.code, _NOT_A_LOCK, error.status, error.outcome) from None
                 if error.status not in _TRANSIENT | {409, 412} or time.monotonic() >= until:
                     raise
@@ -180,9 +193,9 @@ class Client:
         for node in range(len(self._urls)):
             self._close_idle(node)
 
-    def _has_plain_record(self, key: str) -> bool:
+    def _has_plain_record(self, key: str, timeout: float) -> bool:
         with contextlib.suppress(KvdError):
-            reply = self._request("GET", "keys/", {"key": key, "read": "quorum"})
+            reply = self._request("GET", "keys/", {"key": key, "read": "quorum"}, timeout=timeout)
             return reply.status == 200 and "Kvd-Lease" not in reply.headers
         return False
 
@@ -196,6 +209,9 @@ class Client:
     def _request(self, method: str, path: str, query: Mapping[str, object], headers: Mapping[str, str] | None = None,
                  body: bytes = b"", wait: float | None = None, timeout: float | None = None) -> _Reply:
         """Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over."""
+        for name in _REQUIRED:
+            if name in query and query[name] is None:
+                raise TypeError(f"the argument '{name}' must not be None")
         timeout = self._timeout if timeout is None else timeout
         wait_until = time.monotonic() + (wait or 0)
         pause = 0.02
@@ -234,7 +250,8 @@ class Client:
         except (OSError, http.client.HTTPException) as cause:
             self._close_idle(node)
             if connection is None:
-                raise KvdError("unreachable", f"{url.netloc}: {cause}") from cause
+                advice = _UNTRUSTED if isinstance(cause, ssl.SSLCertVerificationError) else ""
+                raise KvdError("unreachable", f"{url.netloc}: {cause}{advice}") from cause
             connection.close()
             raise KvdError("connection_lost", f"{url.netloc}: {cause}", outcome="unknown") from cause
         if connection.sock is not None:
@@ -268,30 +285,34 @@ class Lock:
     A paused process runs on before it notices. So put `check` into each batch, and pass `fence` to other systems.
     """
 
-    def __init__(self, client: Client, key: str, ttl: float, reply: _Reply) -> None:
+    def __init__(self, client: Client, key: str, ttl: float, reply: _Reply, timeout: float = math.inf) -> None:
         lease = reply.documents[0]
         self.fence = int(lease["fence"])
         self.check = {"op": "check", "key": key, "if_version": reply.revision}
         self.lost = threading.Event()
         self._client = client
+        self._pid = os.getpid()
         self._ttl = ttl
         self._query = {"key": key, "lease": lease["lease"]}
         self._expiry: threading.Timer | None = None
         try:
             # The request may have waited, so only a renewal tells from when the time to live counts.
-            self._renew()
+            self._renew(timeout)
         except KvdError:
             self.release()
             raise
         threading.Thread(target=self._keep, daemon=True).start()
 
     def release(self) -> None:
-        """If the cluster does not answer, the lock expires."""
+        """If the cluster does not answer soon, the lock expires. In a forked child, this does nothing."""
+        if self._pid != os.getpid():
+            return
         self.lost.set()
         if self._expiry is not None:
             self._expiry.cancel()
+        timeout = min(self._client._timeout, max(_LAST_SECONDS, self._ttl / 10))
         with contextlib.suppress(KvdError):
-            self._client._request("DELETE", "locks/", self._query)
+            self._client._request("DELETE", "locks/", self._query, timeout=timeout)
 
     def __enter__(self) -> Lock:
         return self
@@ -307,10 +328,10 @@ class Lock:
                 if error.status not in _TRANSIENT:
                     self.lost.set()
 
-    def _renew(self) -> None:
+    def _renew(self, timeout: float = math.inf) -> None:
         # The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
         stop_at = time.monotonic() + self._ttl * 2 / 3
-        self._client._request("PUT", "locks/", self._query, timeout=self._ttl * 2 / 5)
+        self._client._request("PUT", "locks/", self._query, timeout=min(timeout, self._ttl * 2 / 5))
         if self._expiry is not None:
             self._expiry.cancel()
         self._expiry = threading.Timer(stop_at - time.monotonic(), self.lost.set)
@@ -325,6 +346,20 @@ def _unless_condition_fails() -> Iterator[None]:
     except KvdError as error:
         if error.code != "condition_failed":
             raise
+
+
+def _parse_urls(urls: Sequence[str]) -> list[urllib.parse.SplitResult]:
+    """No message repeats a URL, which may contain a secret."""
+    parsed = []
+    with contextlib.suppress(ValueError):
+        parsed = [urllib.parse.urlsplit(str(url)) for url in urls]
+    if any("@" in url.netloc for url in parsed):
+        raise ValueError("a URL must not contain a user or a password: pass the secret as the argument token")
+    # A password with a slash looks like a port, and reading such a port raises an error that quotes it.
+    with contextlib.suppress(ValueError):
+        if parsed and all(url.scheme in ("http", "https") and url.port != 0 for url in parsed):
+            return parsed
+    raise ValueError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]')
 
 
 def _error(reply: _Reply) -> KvdError:

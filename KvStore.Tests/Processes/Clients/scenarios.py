@@ -3,6 +3,8 @@
 import os
 import sys
 import threading
+import time
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 from kvd import Client, KvdError
@@ -17,6 +19,15 @@ def failure(call):
     except KvdError as error:
         return error.code, error.outcome
     raise AssertionError("it has not failed")
+
+
+def refusal(kind, call):
+    """Returns all that an uncaught error would print, except the lines of the source."""
+    try:
+        call()
+    except kind as error:
+        return "".join(traceback.format_exception(kind, error, None))
+    raise AssertionError("it was not refused")
 
 
 def orders():
@@ -78,6 +89,14 @@ def locks():
         second.lost.wait()
     assert kv.get(key + "runs").text == "1"
 
+    with kv.lock(key, wait=0) as held:
+        child = os.fork()
+        if child == 0:
+            held.release()
+            sys.exit()
+        assert os.waitpid(child, 0)[1] == 0
+        assert failure(lambda: kv.lock(key, wait=0))[0] == "condition_failed" and kv.batch([held.check])
+
 
 def mistakes():
     for number in range(3):
@@ -96,16 +115,31 @@ def mistakes():
             continue
         raise AssertionError(value)
     assert failure(lambda: kv.lock(prefix + "0")) == ("condition_failed", "not_applied")
-    assert kv.get(prefix + "0").text == "0"
+    for call in (lambda: next(kv.scan(None)), lambda: next(kv.watch(None)), lambda: kv.add(prefix + "0", None),
+                 lambda: kv.get(None), lambda: kv.delete(None), lambda: kv.lock(prefix + "free", ttl=None)):
+        assert "None" in refusal(TypeError, call)
+    assert kv.get(prefix + "0").text == "0" and kv.get(prefix + "free") is None and next(kv.scan(""))
+
+    for url, advice in (("http://shop:SECRET@127.0.0.1:1", "token"), ("kvd://shop:SECRET@127.0.0.1:1", "token"),
+                        ("http://shop:SECRET/a@127.0.0.1:1", "such as")):
+        message = refusal(ValueError, lambda: Client([urls[1], url]))
+        assert advice in message and "SECRET" not in message
+    assert "SECRET" not in refusal(ValueError, lambda: Client(urls, token="SECRET\nmore"))
+    distrusting = Client([urls[1].replace("http", "https")], timeout=3)
+    assert "ca_file" in refusal(KvdError, lambda: distrusting.get("k"))
 
 
 def outage():
     impatient = Client(urls, timeout=0.5)
-    with impatient.lock(prefix, ttl=3) as held:
+    with kv.lock(prefix + "other"), impatient.lock(prefix, ttl=3) as held:
         print("ready")
         input()
         assert failure(lambda: impatient.put(prefix + "k", "v"))[1] == "unknown"
+        start = time.monotonic()
+        assert failure(lambda: kv.lock(prefix, wait=0.5))[0] == "connection_lost"
         held.lost.wait()
+    # One attempt with the timeout of `kv`, to acquire or to release, would take 25 s.
+    assert time.monotonic() - start < 20
 
 
 globals()[scenario]()
