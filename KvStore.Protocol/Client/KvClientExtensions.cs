@@ -53,7 +53,9 @@ public static partial class KvClientExtensions
         Require.NoCondition(options);
         try
         {
-            return (await client.BatchAsync([WriteOperation.AddWithin(key, amount, min, max)], options, cancellation).ConfigureAwait(false))[0].Sum;
+            var add = WriteOperation.AddWithin(key, amount, min, max);
+            var results = await client.BatchAsync([add], options, cancellation).ConfigureAwait(false);
+            return results is [var result, ..] ? result.Sum : throw Require.NoResult(nameof(client.BatchAsync));
         }
         catch (KvException failure) when (failure.Code == KvError.ConditionFailed)
         {
@@ -90,7 +92,8 @@ public static partial class KvClientExtensions
         this IKvClient client, IEnumerable<string> keys, ReadOptions options = default, CancellationToken cancellation = default)
     {
         ReadOnlyMemory<byte>[] encoded = [.. keys.Select(key => ((KvBytes)key).Encode(nameof(keys)))];
-        var results = await Translate(client.GetManyAsync(encoded, options, cancellation), cancellation).ConfigureAwait(false);
+        var results = await Translate(client.GetManyAsync(encoded, options, cancellation), cancellation).ConfigureAwait(false)
+            ?? throw Require.NoResult(nameof(client.GetManyAsync));
         if (Array.Exists(results, result => result.Error == KvError.Cancelled)) cancellation.ThrowIfCancellationRequested();
         return results;
     }
@@ -111,15 +114,16 @@ public static partial class KvClientExtensions
     /// <inheritdoc cref="KvClient.WatchAsync"/>
     public static IAsyncEnumerable<WatchUpdate> WatchAsync(
         this IKvClient client, KvBytes prefix, WatchOptions? options = null, CancellationToken cancellation = default) =>
-        client.WatchAsync(prefix.Encode(nameof(prefix)), options, cancellation);
+        client.WatchAsync(prefix.Encode(nameof(prefix)), options, cancellation)
+        ?? throw Require.NoResult(nameof(client.WatchAsync));
 
     /// <inheritdoc cref="KvClient.GrantAsync"/>
     public static Task<KvLease> GrantAsync(this IKvClient client, KvBytes name, TimeSpan ttl, CancellationToken cancellation = default) =>
-        Translate(new ValueTask<KvLease>(client.GrantAsync(name.Encode(nameof(name)), ttl, cancellation)), cancellation).AsTask();
+        TranslateTask(client.GrantAsync(name.Encode(nameof(name)), ttl, cancellation), cancellation);
 
     /// <inheritdoc cref="KvClient.LockAsync"/>
     public static Task<KvLock> LockAsync(this IKvClient client, KvBytes key, LockOptions? options = null, CancellationToken cancellation = default) =>
-        Translate(new ValueTask<KvLock>(client.LockAsync(key.Encode(nameof(key)), options, cancellation)), cancellation).AsTask();
+        TranslateTask(client.LockAsync(key.Encode(nameof(key)), options, cancellation), cancellation);
 
     /// <summary>
     /// Replaces a value by a function of it, atomically. If another client changes the record in between, the function is called again, so it must have no
@@ -175,4 +179,9 @@ public static partial class KvClientExtensions
             : initial is not null ? initial()
             : throw new KvException(KvError.NotFound, $"'{key}' has no value to update: put one first, or pass '{nameof(initial)}'", Outcome.NotApplied);
     }
+
+    /// <param name="method">The extension has the name of the method that it calls.</param>
+    private static Task<T> TranslateTask<T>(
+        Task<T> request, CancellationToken cancellation, [CallerMemberName] string method = "") =>
+        Translate(new ValueTask<T>(request ?? throw Require.NoResult(method)), cancellation).AsTask();
 }

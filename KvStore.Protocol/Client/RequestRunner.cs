@@ -22,7 +22,6 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         where TBody : struct, IRequestBody
     {
         using var telemetry = RequestTelemetry.Start(body);
-        if (telemetry is not null && trace.IsNone) trace = telemetry.Context;
         try
         {
             return await RunAttemptsAsync(body, decode, target, deadline, trace, telemetry, cancellation).ConfigureAwait(false);
@@ -40,6 +39,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         RequestTelemetry? telemetry, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
+        if (trace.IsNone) trace = RequestTelemetry.ContextOf(body);
         var policy = new RetryPolicy(body.Type.HasEffect(), body.IsRepeatable);
         NodeChannel? avoid = null;
         while (true)

@@ -20,20 +20,16 @@ internal sealed class RequestTelemetry(string operation) : IDisposable
 
     public static bool HasListeners => s_source.HasListeners() || ClientMetrics.HasListeners;
 
-    /// <summary>None if the request is not sampled.</summary>
-    public TraceContext Context => _span is null ? default : TraceContext.Of(_span.Context);
-
     public KvException? Failure { get; set; }
 
-    /// <summary>Returns null for the client's own requests: a renewal, a poll or a fetch of the topology.</summary>
+    /// <summary>Makes the request's span the current activity, if a listener wants one.</summary>
     public static RequestTelemetry? Start<TBody>(in TBody body)
-        where TBody : struct, IRequestBody => body.Type switch
-        {
-            FrameType.Scan => new("scan"),
-            _ when body is OtherRequest => null,
-            FrameType.Get => new("get"),
-            _ => new("write"),
-        };
+        where TBody : struct, IRequestBody => OperationOf(body) is { } operation ? new(operation) : null;
+
+    /// <summary>Returns the context of the request's own span, or else of the application's current activity.</summary>
+    public static TraceContext ContextOf<TBody>(in TBody body)
+        where TBody : struct, IRequestBody =>
+        Activity.Current is { } current && OperationOf(body) is not null ? TraceContext.Of(current.Context) : default;
 
     /// <param name="channel">Null if no node can be tried now.</param>
     public void OnAttempt(NodeChannel? channel, ushort? partition, RoutingTable? table)
@@ -58,6 +54,16 @@ internal sealed class RequestTelemetry(string operation) : IDisposable
 
     /// <summary>A failed condition is an ordinary answer: a lost race, a lock that is held, or a bound.</summary>
     private bool IsError => Failure is { Code: not KvError.ConditionFailed };
+
+    /// <summary>Null for the client's own requests: a renewal, a poll or a fetch of the topology.</summary>
+    private static string? OperationOf<TBody>(in TBody body)
+        where TBody : struct, IRequestBody => body.Type switch
+        {
+            FrameType.Scan => "scan",
+            _ when body is OtherRequest => null,
+            FrameType.Get => "get",
+            _ => "write",
+        };
 
     private TagList Tags()
     {

@@ -66,6 +66,10 @@ internal static class Require
         if (answers != questions) throw new KvException(KvError.ProtocolViolation, $"{answers} answers to {questions} questions", outcome);
     }
 
+    /// <summary>For a result that <see cref="KvClient"/> never returns, but a mock does until it is set up.</summary>
+    public static InvalidOperationException NoResult(string method) => new(
+        $"{nameof(IKvClient)}.{method} has returned no result. If the client is a mock, set up that method");
+
     public static void Key(ReadOnlyMemory<byte> key, Outcome outcome)
     {
         if (RequestFault.OfKey(key.Span) is { } fault) throw new KvException(fault.Code, fault.Message, outcome);

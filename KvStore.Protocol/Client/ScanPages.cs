@@ -14,7 +14,8 @@ internal static class ScanPages
         Task<ScanPage>? pending = null;
         for (var hasMore = true; hasMore;)
         {
-            var page = await (pending ?? FetchAsync()).ConfigureAwait(false);
+            var page = await (pending ?? FetchAsync()).ConfigureAwait(false)
+                ?? throw Require.NoResult(nameof(IKvClient.ScanPageAsync));
             request = request with { Cursor = page.Cursor };
             limit -= page.Records.Count;
             hasMore = page.More && limit is null or > 0;

@@ -19,7 +19,7 @@ internal static partial class ClientLog
     public static partial void Leading(this ILogger logger, string key, ulong fence);
 
     [LoggerMessage(5, LogLevel.Warning, "This instance has stopped leading, and waits for {Key} again: {Reason}")]
-    public static partial void NoLongerLeading(this ILogger logger, string key, string reason);
+    public static partial void NoLongerLeading(this ILogger logger, string key, string reason, Exception? failure);
 
     [LoggerMessage(1, LogLevel.Information, "Connected to kvd at {Address}")]
     private static partial void Connected(ILogger logger, string address);

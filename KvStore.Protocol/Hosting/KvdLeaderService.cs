@@ -19,8 +19,9 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
     protected IKvClient Client => client;
 
     /// <summary>
-    /// Does the leader's work. After a lost lock or a <see cref="KvException"/>, the service waits for the lock again,
-    /// and calls this again. Any other end releases the lock and ends the service, as for a background service.
+    /// Does the leader's work. After a lost lock, whatever this throws, or after a <see cref="KvException"/>, the
+    /// service waits for the lock again, and calls this again. Any other end releases the lock and ends the service,
+    /// as for a background service.
     /// </summary>
     /// <param name="held">Protect writes with its <see cref="KvLock.Check"/> or <see cref="KvLock.Fence"/>.</param>
     /// <param name="cancellation">Is cancelled when the lock is lost, or the host stops.</param>
@@ -31,13 +32,14 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
         var waiting = (options ?? new LockOptions()) with { Wait = null };
         while (true)
         {
-            var held = await client.LockAsync(key, waiting, stoppingToken).ConfigureAwait(false);
+            var held = await client.LockAsync(key, waiting, stoppingToken).ConfigureAwait(false)
+                ?? throw Require.NoResult(nameof(client.LockAsync));
             await using (held.ConfigureAwait(false))
             {
                 logger.Leading(key, held.Fence);
-                var interruption = await LeadOnceAsync(held, stoppingToken).ConfigureAwait(false);
+                var (interruption, failure) = await LeadOnceAsync(held, stoppingToken).ConfigureAwait(false);
                 if (interruption is null || stoppingToken.IsCancellationRequested) return;
-                logger.NoLongerLeading(key, interruption);
+                logger.NoLongerLeading(key, interruption, failure);
             }
 
             await Task.Delay(s_pause, stoppingToken).ConfigureAwait(false);
@@ -45,7 +47,7 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
     }
 
     /// <summary>Returns what has interrupted the work, or null if it has ended by itself.</summary>
-    private async Task<string?> LeadOnceAsync(KvLock held, CancellationToken stopping)
+    private async Task<(string? Interruption, Exception? Failure)> LeadOnceAsync(KvLock held, CancellationToken stopping)
     {
         using var leading = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stopping);
         try
@@ -59,9 +61,14 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
         catch (KvException failure)
         {
             // A failed check or an outage reaches the work before a renewal notices it.
-            return failure.Message;
+            return (failure.Message, null);
+        }
+        catch (Exception failure) when (held.LostReason is not null)
+        {
+            // Some libraries, such as the gRPC client, report a cancellation with an exception of their own.
+            return (held.LostReason, failure);
         }
 
-        return held.LostReason;
+        return (held.LostReason, null);
     }
 }

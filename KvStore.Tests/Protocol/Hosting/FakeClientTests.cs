@@ -4,6 +4,8 @@ using System.Threading.Channels;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Hosting;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Daemon;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
@@ -60,6 +62,43 @@ internal sealed class FakeClientTests
     }
 
     [Test]
+    public async Task After_a_lost_lock_any_exception_is_logged_and_the_leader_leads_again()
+    {
+        using var lost = new CancellationTokenSource();
+        var log = new CollectedLog();
+        using var leader = new Leader([new("k", fence: 1, lost.Token), new("k", fence: 2)], log);
+        leader.HasOwnException = true;
+        await leader.StartAsync(default);
+        await leader.NextTermAsync();
+        await lost.CancelAsync();
+        (await leader.NextTermAsync()).Fence.ShouldBe(2UL);
+        log.Messages.ShouldContain(line => line.Contains("has stopped leading", StringComparison.Ordinal));
+    }
+
+    [Test]
+    public async Task A_mock_that_is_not_set_up_is_told_which_method_is_missing()
+    {
+        var kv = Fake.Of(method => method switch
+        {
+            nameof(IKvClient.BatchAsync) => default(ValueTask<WriteResult[]>),
+            nameof(IKvClient.GetManyAsync) => default(ValueTask<ReadResult[]>),
+            nameof(IKvClient.ScanPageAsync) => default(ValueTask<ScanPage>),
+            _ => null!,
+        });
+        using var leader = new Leader([null!]);
+        await NamesAsync("BatchAsync", async () => await kv.AddWithinAsync("k", 1));
+        await NamesAsync("GetManyAsync", async () => await kv.GetManyAsync(["k"]));
+        await NamesAsync("ScanPageAsync", async () => await kv.ScanRecordsAsync("k").ToListAsync());
+        await NamesAsync("WatchAsync", async () => await kv.WatchAsync("k").ToListAsync());
+        await NamesAsync("GrantAsync", async () => await kv.GrantAsync("k", s_patience));
+        await NamesAsync("LockAsync", async () => await kv.LockAsync("k"));
+        await NamesAsync("LockAsync", async () => await Task.WhenAll(leader.StartAsync(default), leader.ExecuteTask!));
+
+        static async Task NamesAsync(string method, Func<Task> call) =>
+            (await Should.ThrowAsync<InvalidOperationException>(call)).Message.ShouldStartWith($"IKvClient.{method} ");
+    }
+
+    [Test]
     public async Task Work_that_ends_releases_the_lock_and_ends_the_service([Values] bool throws)
     {
         var held = new KvLock("k");
@@ -76,9 +115,13 @@ internal sealed class FakeClientTests
 
     private sealed record Term(ulong Fence, TaskCompletionSource End);
 
-    private sealed class Leader(KvLock[] locks) : KvdLeaderService(Granting(new(locks)), "k", NullLogger.Instance)
+    private sealed class Leader(KvLock[] locks, ILogger? log = null)
+        : KvdLeaderService(Granting(new(locks)), "k", log ?? NullLogger.Instance)
     {
         private readonly Channel<Term> _terms = Channel.CreateUnbounded<Term>();
+
+        /// <summary>Whether the work reports a cancellation as the gRPC client does.</summary>
+        public bool HasOwnException { get; set; }
 
         public Task<Term> NextTermAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(s_patience);
 
@@ -86,7 +129,9 @@ internal sealed class FakeClientTests
         {
             var term = new Term(held.Fence, new TaskCompletionSource());
             _terms.Writer.TryWrite(term);
-            return term.End.Task.WaitAsync(cancellation);
+            if (!HasOwnException) return term.End.Task.WaitAsync(cancellation);
+            cancellation.Register(() => term.End.SetException(new IOException("the call was cancelled")));
+            return term.End.Task;
         }
 
         private static IKvClient Granting(Queue<KvLock> locks) => Fake.Of(_ => Task.FromResult(locks.Dequeue()));
