@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Config;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 using Microsoft.Extensions.Logging;
@@ -17,31 +18,38 @@ internal sealed class TraceExport : IDisposable
     /// <summary>A span takes about a kilobyte.</summary>
     private const int MaxQueuedSpans = 4_096;
 
+    private const string TraceHeaders = "OTEL_EXPORTER_OTLP_TRACES_HEADERS";
     private const int DelayMs = 1_000;
-    private const int TimeoutMs = 5_000;
 
     /// <summary>A stopping node waits so long for its last export.</summary>
     private const int ShutdownMs = 500;
 
     private readonly IClock _clock;
+    private readonly HttpClient _http;
     private readonly ActivitySource _source;
     private readonly TracerProvider _provider;
 
     /// <param name="endpoint">The whole URL for traces.</param>
+    /// <exception cref="ConfigException">One of OpenTelemetry's variables is invalid.</exception>
     public TraceExport(Uri endpoint, string node, IClock clock, ILogger log)
     {
         // The nodes of `kvd dev` share a process, and a provider takes the spans of all sources with its name.
         (_clock, _source) = (clock, new ActivitySource($"KvStore.Node.{node}"));
-        var options = new OtlpExporterOptions { Endpoint = endpoint, Protocol = OtlpExportProtocol.HttpProtobuf, TimeoutMilliseconds = TimeoutMs };
-#pragma warning disable CA2000 // The provider owns its processor, and that owns the exporter.
+#pragma warning disable CA2000 // The client owns its handlers, the provider its processor, and that the exporter.
+        var transport = CollectorHandler.TransportTo(endpoint, Environment.GetEnvironmentVariable);
+        _http = new HttpClient(new CollectorHandler(transport, log)) { Timeout = RetryTime };
         _provider = Sdk.CreateTracerProviderBuilder()
             .ConfigureResource(resource => resource.AddService("kvd", serviceVersion: BuildInfo.Version, serviceInstanceId: node))
+            .ConfigureResource(resource => resource.AddEnvironmentVariableDetector())
             .AddSource(_source.Name)
             .SetSampler(new AlwaysOnSampler())
-            .AddProcessor(new BatchActivityExportProcessor(new LoggingExporter(options, log), MaxQueuedSpans, DelayMs))
+            .AddProcessor(new BatchActivityExportProcessor(ExporterTo(endpoint, log), MaxQueuedSpans, DelayMs))
             .Build();
 #pragma warning restore CA2000
     }
+
+    /// <summary>How long an export is repeated. A batch that the collector never takes must not block others.</summary>
+    public static TimeSpan RetryTime => TimeSpan.FromMinutes(5);
 
     public void Add(TracedRequest request)
     {
@@ -76,6 +84,29 @@ internal sealed class TraceExport : IDisposable
         _provider.Shutdown(ShutdownMs);
         _provider.Dispose();
         _source.Dispose();
+        _http.Dispose();
+    }
+
+    private LoggingExporter ExporterTo(Uri endpoint, ILogger log)
+    {
+        var options = new OtlpExporterOptions
+        {
+            Endpoint = endpoint,
+            Protocol = OtlpExportProtocol.HttpProtobuf,
+            HttpClientFactory = () => _http,
+        };
+
+        // The SDK reads the variables for one kind of signal only if it builds the processor itself.
+        if (Environment.GetEnvironmentVariable(TraceHeaders) is { Length: > 0 } headers) options.Headers = headers;
+        try
+        {
+            return new LoggingExporter(options, log);
+        }
+        catch (ArgumentException)
+        {
+            throw new ConfigException(
+                $"OTEL_EXPORTER_OTLP_HEADERS and {TraceHeaders} must be NAME=VALUE,NAME=VALUE, with distinct names");
+        }
     }
 
     private static string NameOf(in TimelineStep step, TracedRequest request) => step.Kind switch

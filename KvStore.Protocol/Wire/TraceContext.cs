@@ -20,7 +20,14 @@ public readonly record struct TraceContext(UInt128 TraceId, ulong SpanId, byte F
     internal bool IsSampled => (Flags & 1) != 0 && !IsNone;
 
     /// <summary>Parses a traceparent header. As W3C requires, a malformed one counts as absent.</summary>
-    internal static TraceContext Parse(string? traceParent) => ActivityContext.TryParse(traceParent, null, out var context) ? Of(context) : default;
+    internal static TraceContext Parse(string? traceParent)
+    {
+        // A version after 00 may append fields to the four known ones.
+        const int KnownLength = 55;
+        if (traceParent is { Length: > KnownLength } and not ['0', '0', ..] && traceParent[KnownLength] == '-')
+            traceParent = traceParent[..KnownLength];
+        return ActivityContext.TryParse(traceParent, null, out var context) ? Of(context) : default;
+    }
 
     internal static TraceContext Of(in ActivityContext context)
     {

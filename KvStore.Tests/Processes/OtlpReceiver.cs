@@ -24,6 +24,12 @@ internal sealed class OtlpReceiver : IDisposable
     /// <summary>All bodies, as Latin-1.</summary>
     public ConcurrentQueue<string> Bodies { get; } = new();
 
+    /// <summary>The values of the header Api-Key.</summary>
+    public ConcurrentQueue<string?> Keys { get; } = new();
+
+    /// <summary>The statuses with which it refuses the next exports.</summary>
+    public ConcurrentQueue<int> Refusals { get; } = new();
+
     public void Dispose() => _listener.Close();
 
     /// <summary>Returns the fields of a message that have a length.</summary>
@@ -53,6 +59,14 @@ internal sealed class OtlpReceiver : IDisposable
             var exchange = await _listener.GetContextAsync();
             var body = await ByteString.FromStreamAsync(exchange.Request.InputStream);
             if (exchange.Request.RawUrl != "/v1/traces") continue;
+            if (Refusals.TryDequeue(out var status))
+            {
+                exchange.Response.StatusCode = status;
+                exchange.Response.Close();
+                continue;
+            }
+
+            Keys.Enqueue(exchange.Request.Headers["Api-Key"]);
             Bodies.Enqueue(body.ToString(Encoding.Latin1));
             var spans = FieldsOf(body)[1].SelectMany(resource => FieldsOf(resource)[2]).SelectMany(scope => FieldsOf(scope)[2]);
             foreach (var span in spans) Spans.Enqueue(SpanOf(FieldsOf(span)));

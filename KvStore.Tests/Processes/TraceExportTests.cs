@@ -68,19 +68,32 @@ internal sealed class TraceExportTests
     }
 
     [Test]
-    public async Task The_client_passes_its_context_on()
+    public async Task A_refused_export_is_repeated_with_the_name_and_headers_of_the_variables()
+    {
+        using var http = _cluster.Client(0, _cluster.Secret("again"));
+        var trace = $"{ActivityTraceId.CreateRandom()}";
+        _collector.Refusals.Enqueue(503);
+        (await http.SendAsync("PUT /v1/keys/k", "v", $"traceparent: 01-{trace}-{Parent}-01-later-fields")).Expect(200);
+        (await SpanAsync(trace, "kvd put")).Parent.ShouldBe(Parent);
+        _collector.Keys.ShouldAllBe(key => key == "for traces");
+        _collector.Bodies.ShouldAllBe(body => body.Contains("kvd-shop", StringComparison.Ordinal));
+    }
+
+    [Test]
+    public async Task The_client_passes_its_context_on([Values] bool hasOwnSpans)
     {
         using var root = new Activity("test") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
         using var listener = new ActivityListener
         {
-            ShouldListenTo = source => source.Name == KvClient.ActivitySourceName,
+            ShouldListenTo = source => hasOwnSpans && source.Name == KvClient.ActivitySourceName,
             Sample = (ref options) => options.Parent.TraceId == root.TraceId ? ActivitySamplingResult.AllDataAndRecorded : ActivitySamplingResult.None,
         };
         ActivitySource.AddActivityListener(listener);
-        await using var client = await KvClient.ConnectAsync(_cluster.TokenFor("shop"));
-        await client.GetAsync("shop/k");
-        await client.ScanRecordsAsync("shop/").ToListAsync();
-        (await SpanAsync($"{root.TraceId}", "kvd get")).Tags["kvd.token"].ShouldBe("shop");
+        var token = $"shop-{(hasOwnSpans ? 1 : 2)}";
+        await using var client = await KvClient.ConnectAsync(_cluster.TokenFor(token));
+        await client.GetAsync($"{token}/k");
+        await client.ScanRecordsAsync($"{token}/").ToListAsync();
+        (await SpanAsync($"{root.TraceId}", "kvd get")).Tags["kvd.token"].ShouldBe(token);
         await SpanAsync($"{root.TraceId}", "kvd scan");
     }
 
@@ -102,7 +115,14 @@ internal sealed class TraceExportTests
     private static KvdCluster NewCluster(string collector, string slow, bool isSecured) => new(ClusterOptions.Etcd with
     {
         IsSecured = isSecured,
-        Variables = new Dictionary<string, string>(KvdCluster.PatientNodes) { ["KVD_TRACING__OTLP_ENDPOINT"] = collector, ["KVD_LIMITS__SLOW_REQUEST"] = slow },
+        Variables = new Dictionary<string, string>(KvdCluster.PatientNodes)
+        {
+            ["KVD_TRACING__OTLP_ENDPOINT"] = collector,
+            ["KVD_LIMITS__SLOW_REQUEST"] = slow,
+            ["OTEL_SERVICE_NAME"] = "kvd-shop",
+            ["OTEL_EXPORTER_OTLP_HEADERS"] = "api-key=general",
+            ["OTEL_EXPORTER_OTLP_TRACES_HEADERS"] = "api-key=for%20traces",
+        },
     });
 
     private async Task<OtlpReceiver.Span> SpanAsync(string trace, string name)

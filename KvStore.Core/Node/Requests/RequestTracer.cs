@@ -13,17 +13,12 @@ namespace KvStore.Core.Node.Requests;
 /// </summary>
 internal sealed class RequestTracer(Coordinator coordinator)
 {
-    private const long SecondNs = 1_000_000_000;
-
     /// <summary>How long a report waits for the times of the other nodes.</summary>
-    private const long TimeoutNs = SecondNs;
+    private const long TimeoutNs = 1_000_000_000;
 
     private readonly long _slowNs = coordinator.ThisNode.Options.SlowRequestMs is > 0 and var ms ? ms * 1_000_000L : long.MaxValue;
     private readonly bool _exports = coordinator.ThisNode.Observer.ExportsTraces;
-    private readonly Quota _lines = new(perSecond: 10);
-
-    /// <summary>Each trace takes a request to each replica. Those of logged requests do not count here.</summary>
-    private readonly Quota _traces = new(perSecond: 100);
+    private readonly TraceQuotas _quotas = new();
 
     /// <summary>Whether the caller must pass a request to <see cref="Report"/>.</summary>
     public bool Wants(long tookNs, in TraceContext trace) => tookNs > _slowNs || (_exports && trace.IsSampled);
@@ -31,36 +26,11 @@ internal sealed class RequestTracer(Coordinator coordinator)
     public void Report(TracedRequest request)
     {
         var times = request.Times;
-        var suppressed = times.AnsweredNs - times.ArrivedNs > _slowNs ? _lines.Take(times.AnsweredNs) : null;
-        if (suppressed is null && (!_exports || _traces.Take(times.AnsweredNs) is null)) return;
+        var isSlow = times.AnsweredNs - times.ArrivedNs > _slowNs;
+        if (!_quotas.TryTake(isSlow, _exports && request.Trace.IsSampled, times.AnsweredNs, out var suppressed)) return;
         var report = new PendingReport(coordinator.ThisNode, request, suppressed);
         if (times.Id.Number == 0) report.Complete([]);
         else coordinator.Submit(new TraceRequest(times.Id), new RequestContext { Sink = report, Id = 1, DeadlineNs = times.AnsweredNs + TimeoutNs });
-    }
-
-    private sealed class Quota(int perSecond)
-    {
-        private readonly Lock _gate = new();
-        private long _secondEndsNs;
-        private int _taken;
-        private int _refused;
-
-        /// <summary>Returns how many calls were refused since the last one that was not. Returns null if this one is refused.</summary>
-        public int? Take(long nowNs)
-        {
-            lock (_gate)
-            {
-                if (nowNs >= _secondEndsNs) (_secondEndsNs, _taken) = (nowNs + SecondNs, 0);
-                if (_taken == perSecond)
-                {
-                    _refused++;
-                    return null;
-                }
-
-                _taken++;
-                return Interlocked.Exchange(ref _refused, 0);
-            }
-        }
     }
 
     /// <summary>Waits for the times of the other nodes.</summary>

@@ -1,0 +1,102 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using KvStore.Daemon.Config;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Diagnostics;
+
+/// <summary>
+/// Sends an export to the collector, and repeats it after the failures that the OTLP specification calls retryable,
+/// until the caller cancels. The SDK's own retries are experimental, and end with the timeout of the first attempt.
+/// </summary>
+internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log) : DelegatingHandler(transport)
+{
+    private const string AuthoritiesVariable = "OTEL_EXPORTER_OTLP_CERTIFICATE";
+
+    /// <summary>The authorities of Debian's and of Red Hat's family.</summary>
+    private static readonly string[] s_bundles =
+        ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
+
+    private static readonly TimeSpan s_attemptTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(5);
+
+    /// <summary>Returns the transport. For TLS it loads authorities, because kvd starts without any.</summary>
+    /// <exception cref="ConfigException">A file of certificates is unusable.</exception>
+    public static SocketsHttpHandler TransportTo(Uri endpoint, Func<string, string?> environment)
+    {
+        if (endpoint.Scheme != Uri.UriSchemeHttps) return new SocketsHttpHandler();
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+        try
+        {
+            if ((Given(AuthoritiesVariable) ?? s_bundles.FirstOrDefault(File.Exists)) is { } authorities)
+                policy.CustomTrustStore.ImportFromPemFile(authorities);
+            X509CertificateCollection own = Given("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE") is { } file
+                ? [X509Certificate2.CreateFromPemFile(file, Given("OTEL_EXPORTER_OTLP_CLIENT_KEY"))]
+                : [];
+            return new() { SslOptions = { CertificateChainPolicy = policy, ClientCertificates = own } };
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new ConfigException($"a certificate in OTEL_EXPORTER_OTLP_* is unusable: {failure.Message}");
+        }
+
+        string? Given(string variable) => environment(variable) is { Length: > 0 } value ? value : null;
+    }
+
+    protected override HttpResponseMessage Send(HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        for (var backoff = s_firstPause; ; backoff = Min(2 * backoff, s_longestPause))
+        {
+            var (response, cause) = Attempt(request, cancellationToken);
+            if (response is not null && !IsRetryable(response.StatusCode)) return response;
+            var pause = PauseAfter(response, backoff);
+            response?.Dispose();
+            if (backoff == s_firstPause)
+            {
+                log.LogWarning(
+                    "the trace export to {Collector} is delayed, and drops spans when its queue is full: {Cause}",
+                    request.RequestUri!.GetLeftPart(UriPartial.Path), cause);
+            }
+
+            Task.Delay(pause, cancellationToken).GetAwaiter().GetResult();
+        }
+    }
+
+    private (HttpResponseMessage? Response, string Cause) Attempt(HttpRequestMessage request, CancellationToken end)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(end);
+        limit.CancelAfter(s_attemptTimeout);
+        try
+        {
+            var response = base.Send(request, limit.Token);
+            return (response, $"status {(int)response.StatusCode}");
+        }
+        catch (HttpRequestException failure)
+        {
+            return (null, failure.GetBaseException().Message);
+        }
+        catch (OperationCanceledException) when (!end.IsCancellationRequested)
+        {
+            return (null, "no answer");
+        }
+    }
+
+    private static bool IsRetryable(HttpStatusCode status) => (int)status is 429 or 502 or 503 or 504;
+
+    /// <summary>The jitter keeps the nodes from returning to the collector together.</summary>
+    private static TimeSpan PauseAfter(HttpResponseMessage? response, TimeSpan backoff)
+    {
+        var header = response?.Headers.RetryAfter;
+        var asked = header?.Delta ?? header?.Date - DateTimeOffset.UtcNow ?? TimeSpan.Zero;
+        var own = backoff * RandomNumberGenerator.GetInt32(50, 100) / 100;
+        return asked > own ? Min(asked, TraceExport.RetryTime) : own;
+    }
+
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+}
