@@ -4,12 +4,13 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>Makes bytes safe for a terminal or a log. Control characters, and non-ASCII bytes of data that is not UTF-8, become \xNN.</summary>
+/// <summary>Makes users' bytes and words safe for a terminal or a log.</summary>
 internal static class EscapedText
 {
     private const int LongestRepeated = 120;
     private const int ShortenedLength = 40;
 
+    /// <inheritdoc cref="Utf8Text.Display"/>
     public static string Of(ReadOnlySpan<byte> bytes, bool keepsLines) => Utf8Text.Display(bytes, keepsLines);
 
     /// <summary>A word as a message repeats it. A long one may be a value in the wrong place, such as a private key.</summary>

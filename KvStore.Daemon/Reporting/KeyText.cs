@@ -1,6 +1,6 @@
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>Keys and values for people: as they are where that is readable, bytes and control characters as \xNN otherwise.</summary>
+/// <summary>Keys and values for people: as they are where that is readable, and otherwise as \xNN.</summary>
 internal static class KeyText
 {
     /// <summary>Inside a sentence or a table: always one line.</summary>

@@ -35,7 +35,10 @@ internal static class Utf8Text
         ? s_strict.GetString(value)
         : throw new FormatException($"the value{(key.IsEmpty ? "" : $" of '{Display(key)}'")} is not UTF-8 text: read its bytes instead");
 
-    /// <summary>Makes bytes safe for a terminal or a log. Control characters, and non-ASCII bytes of data that is not UTF-8, become \xNN.</summary>
+    /// <summary>
+    /// Makes bytes safe for a terminal or a log. Control characters, <see cref="HiddenCharacters"/>, and non-ASCII
+    /// bytes of data that is not UTF-8 become \xNN.
+    /// </summary>
     public static string Display(ReadOnlySpan<byte> bytes, bool keepsLines = false)
     {
         var isText = Utf8.IsValid(bytes);
@@ -49,6 +52,6 @@ internal static class Utf8Text
             else text.Append(letter);
         }
 
-        return text.ToString();
+        return HiddenCharacters.Escape(text.ToString());
     }
 }

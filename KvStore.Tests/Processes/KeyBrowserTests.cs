@@ -332,6 +332,27 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
+    public async Task The_list_counts_down_to_an_expiry_apart_from_the_time_of_the_change()
+    {
+        await _client.PutAsync("ttl/promo", "XMAS", new() { Ttl = TimeSpan.FromHours(10) });
+        await using var tab = await SignInAsync("#keys?prefix=ttl/");
+        await tab.ShowsAsync("#entries .tag", "expires in 10 h");
+        await tab.EvaluateAsync<object>("{ const later = Date.now() + 551 * 60_000; Date.now = () => later; null }");
+        await tab.ShowsAsync("#entries .tag", "expires in 49 min");
+        await tab.FitsPhonesAsync();
+    }
+
+    [Test]
+    public async Task Joiners_and_selectors_are_escaped_except_within_emoji()
+    {
+        const string Emoji = "👩🏽\u200d💻❤\ufe0f\u200d🔥1\ufe0f\u20e3";
+        await PutAsync($"emoji/{Emoji}", "a\u200db\ufe0f");
+        await using var tab = await SignInAsync("#keys?prefix=emoji/");
+        await tab.ClickAsync(Names, Emoji);
+        await tab.ShowsAsync("#value", @"a\xe2\x80\x8db\xef\xb8\x8f");
+    }
+
+    [Test]
     public async Task Sizes_and_busy_keys_are_text_and_lead_to_their_keys()
     {
         await PutAsync("size/<b>big/k", new string('v', 3_000));

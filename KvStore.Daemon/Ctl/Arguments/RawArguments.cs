@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
@@ -104,7 +105,10 @@ internal static class RawArguments
     /// <summary>An argument as it was typed, without the mark of <see cref="MarkLiterals"/>.</summary>
     public static string WithoutMark(string argument) => argument is [DashesMark or LiteralMark, ..] ? argument[1..] : argument;
 
-    /// <summary>A message as it may be printed: marks removed; escaped bytes, and control characters other than the line feed, as \xNN.</summary>
+    /// <summary>
+    /// A message as it may be printed, without marks. Escaped bytes, <see cref="HiddenCharacters"/>, and control
+    /// characters other than the line feed become \xNN.
+    /// </summary>
     public static string Printable(string message)
     {
         var text = new StringBuilder(message.Length);
@@ -116,7 +120,7 @@ internal static class RawArguments
             else text.Append(message[i]);
         }
 
-        return text.ToString();
+        return HiddenCharacters.Escape(text.ToString());
     }
 
     // The second half of a surrogate pair can be the same code unit; then it belongs to the pair.

@@ -2,8 +2,9 @@
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-// Characters that are invisible, look like a space, or reorder the text around them. U+FE0F only selects the emoji form of a symbol.
-const hidden = /(?![ \ufe0f])[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
+// Characters that are invisible, look like a space, or reorder the text around them.
+const hidden = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
+const emoji = /[\p{Extended_Pictographic}\p{Emoji_Modifier}]/u;
 
 // A run of printable ASCII, a valid UTF-8 sequence (RFC 3629, section 4), or any other byte.
 const unit = new RegExp([
@@ -46,15 +47,24 @@ const decode = (text, escape) =>
 
 export const fromUrl = text => decode(text, /%([0-9a-f]{2})/i);
 
+/** Within an emoji, U+200D joins two symbols, and U+FE0F selects the colour form of a symbol or of a keycap. */
+const isInEmoji = (texts, index) => {
+  const isEmoji = at => emoji.test(texts[at] ?? '');
+  if (texts[index] === '\ufe0f') return isEmoji(index - 1) || texts[index + 1] === '\u20e3';
+  return texts[index] === '\u200d' && isEmoji(index + 1) && isEmoji(index - (texts[index - 1] === '\ufe0f' ? 2 : 1));
+};
+
 /**
  * Splits bytes into runs of readable text, and runs of \xNN for hidden characters and invalid UTF-8.
  * `kept` lists the control characters that count as readable.
  */
 export const runsOf = (bytes, kept = '') => {
   const runs = [];
-  for (const [part] of bytes.matchAll(unit)) {
-    const text = part < '\x80' ? part : part.length > 1 ? decodeURIComponent(toUrl(part)) : null;
-    const escaped = text === null || (hidden.test(text) && !kept.includes(text));
+  const parts = bytes.match(unit) ?? [];
+  const texts = parts.map(part => part < '\x80' ? part : part.length > 1 ? decodeURIComponent(toUrl(part)) : null);
+  for (const [index, part] of parts.entries()) {
+    const text = texts[index];
+    const escaped = text === null || (hidden.test(text) && !kept.includes(text) && !isInEmoji(texts, index));
     if (runs.at(-1)?.escaped !== escaped) runs.push({ escaped, text: '' });
     runs.at(-1).text += escaped ? part.replace(/[^]/g, byte => `\\x${hexOf(byte)}`) : text;
   }

@@ -3,7 +3,7 @@ import { ApiError, deleted, list, search } from './api.js';
 import { fromEscaped } from './bytes.js';
 import { $, make, show } from './dom.js';
 import { follow } from './follow.js';
-import { count, moment, shortMoment } from './format.js';
+import { count, duration, moment, shortMoment } from './format.js';
 import { folderOf, linkTo } from './route.js';
 import { allows, session } from './session.js';
 import { visible } from './viewer.js';
@@ -28,6 +28,16 @@ const links = () => [...$('entries').querySelectorAll('a')];
 
 export const focusEntry = index => links().at(index)?.focus();
 
+/** The tag names the time that is left, because the time of day beside it is that of the last change. */
+const drawExpiry = tag => {
+  const seconds = Math.ceil((Date.parse(tag.dataset.expiresAt) - Date.now()) / 1000);
+  show(tag, seconds > 0 ? `expires in ${duration(seconds * 1e6)}` : 'expires now');
+  return tag;
+};
+
+const expiryOf = time =>
+  drawExpiry(make('small', { class: 'tag', title: `Expires ${moment(time)}`, 'data-expires-at': time }));
+
 const rowOf = ({ key, isFolder, timestamp, lease, expires_at: expiresAt, change, by }) => {
   const kind = isFolder ? 'folder' : 'key';
   const name = key.slice(folderOf(prefix).length);
@@ -35,7 +45,8 @@ const rowOf = ({ key, isFolder, timestamp, lease, expires_at: expiresAt, change,
     'a', { href: isFolder ? linkTo(key) : linkTo(prefix, key), class: kind, tabindex: -1 },
     make('svg', { viewBox: '0 0 16 16', 'aria-hidden': true }, make('path', { d: icons[kind] })),
     make('span', { class: 'data' }, ...name ? visible(name) : [make('i', {}, '(the prefix itself)')]),
-    lease || expiresAt ? make('small', { class: 'tag' }, lease ? 'lease' : 'expires') : '',
+    lease ? make('small', { class: 'tag' }, 'lease') : expiresAt ? expiryOf(expiresAt) : '',
+    make('span', { class: 'gap' }),
     change ? make('small', { class: 'tag' }, 'deleted') : '',
     timestamp ? make('small', { title: `${change ? `Deleted by ${by},` : 'Modified'} ${moment(timestamp)}` }, shortMoment(timestamp)) : ''));
 };
@@ -146,6 +157,7 @@ const turnTo = next => {
   startFollowing();
 };
 
+setInterval(() => $('entries').querySelectorAll('[data-expires-at]').forEach(drawExpiry), 1000);
 $('search').addEventListener('input', () => {
   clearTimeout(typing);
   typing = setTimeout(() => prefix !== null && turnTo([null]), 300);

@@ -56,12 +56,18 @@ internal sealed class EventPrinter(bool withValues, CtlContext context)
         }
     }
 
+    private void PrintText(WatchEvent change)
+    {
+        var line = EventDocument.Text(change, withValues);
+        context.Print(context.Streams.OutIsTerminal ? HiddenCharacters.Escape(line) : line);
+    }
+
     private void Print(WatchUpdate update)
     {
         foreach (var change in update.Events)
         {
             if (context.Settings.Json) context.Print(EventDocument.Json(change, withValues));
-            else context.Print(EventDocument.Text(change, withValues));
+            else PrintText(change);
         }
 
         if (update.IsStale != _isStale) context.Print(EventDocument.StateJson(update.StaleReason), EventDocument.StateText(update.StaleReason));
@@ -76,7 +82,7 @@ internal sealed class EventPrinter(bool withValues, CtlContext context)
         foreach (var change in update.Changes)
         {
             if (context.Settings.Json) context.Print(EventDocument.Json(EventOf(change), withValues).EtcdRevision(change.Record.ModRevision));
-            else context.Print(EventDocument.Text(EventOf(change), withValues));
+            else PrintText(EventOf(change));
         }
 
         var isStale = update.StaleReason is not null;

@@ -27,6 +27,15 @@ internal sealed class WatchCommandTests
         run.Error.ShouldContain("the token was revoked");
     }
 
+    [TestCase(true, "put\t{a}\\xe2\\x80\\xae\tx\\xe2\\x80\\x8b\n")]
+    [TestCase(false, "put\t{a}\u202e\tx\u200b\n")]
+    public async Task Invisible_characters_are_escaped_only_on_a_terminal(bool isTerminal, string line)
+    {
+        await using var node = Answering(Listing(Put("{a}\u202e", "x\u200b")));
+        string[] words = ["--endpoints", node.Address, "--timeout", "30s", "watch", "{a}"];
+        (await CtlRun.OfAsync(words, [], outIsTerminal: isTerminal)).Out.ShouldBe($"{line}synced\n");
+    }
+
     [Test]
     public async Task Json_has_previous_values_and_marks_a_gap()
     {
