@@ -66,6 +66,7 @@ internal static class CtlMain
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
             var context = new CtlContext(streams, settings with { Child = child?.Checked(streams.Environment) }, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
+            GlobalOptions.WarnOfIgnoredVariable(context);
             using var standby = child is null ? null : new Standby(streams.Environment);
             return Deliver(streams, await RunAsync(command, parse, context));
         }

@@ -20,7 +20,7 @@ internal sealed class GlobalOptions
     private readonly Option<string?> _endpoints = Parameters.Text(
         "--endpoints", "H:P[,H:P...]",
         $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
-        + "and also accepts a kvd:// connection string");
+        + "and also accepts a kvd:// connection string. Commands that only the local node runs ignore the variable");
 
     private readonly Option<string?> _tokenFile = Parameters.Text(
         "--token-file", "FILE",
@@ -62,6 +62,7 @@ internal sealed class GlobalOptions
         var cluster = FindCluster(isForOwnNode ? _ => null : environment, endpoints, tokenFile);
         var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
         if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
+        var isNamed = (endpoints ?? tokenFile) is not null;
         return new Settings
         {
             Endpoints = cluster is null ? [isForOwnNode ? OwnNode.Socket() : OwnNode.Endpoint()] : [.. cluster.Endpoints],
@@ -74,7 +75,8 @@ internal sealed class GlobalOptions
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             Inherited = [.. VariablesFor(endpoints, tokenFile)],
-            EmptyVariable = isForOwnNode || (endpoints ?? tokenFile) is not null ? null : EmptyVariableOf(environment),
+            EmptyVariable = isForOwnNode || isNamed ? null : EmptyVariableOf(environment),
+            IgnoredVariable = isForOwnNode && !isNamed ? OtherClusterVariableOf(environment) : null,
         };
     }
 
@@ -84,6 +86,23 @@ internal sealed class GlobalOptions
         var used = string.Join(',', context.Settings.Endpoints);
         context.Say($"kvctl: {name} is empty, so kvctl uses the cluster at {used}. If you mean that, unset {name}");
     }
+
+    /// <summary>It never repeats the variable's value, which may be a connection string.</summary>
+    public static void WarnOfIgnoredVariable(CtlContext context)
+    {
+        if (context.Settings.IgnoredVariable is not { } name) return;
+        context.Say(
+            $"kvctl: this command ignores {name}, and asks the local node at {context.Settings.Endpoints[0]}. "
+            + "--endpoints names another socket");
+    }
+
+    private static string? OtherClusterVariableOf(Func<string, string?> environment) =>
+        (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
+        {
+            ({ Length: > 0 } named, _) => named == OwnNode.Socket() ? null : ConnectionSource.EndpointsVariable,
+            (_, { Length: > 0 }) => ConnectionSource.TokenFileVariable,
+            _ => null,
+        };
 
     private static string? EmptyVariableOf(Func<string, string?> environment) =>
         (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
@@ -154,5 +173,8 @@ internal sealed class GlobalOptions
 
         /// <summary>The variable that would have named the cluster, if it is set but empty.</summary>
         public string? EmptyVariable { get; init; }
+
+        /// <summary>The variable that names a cluster, if the command asks the local node all the same.</summary>
+        public string? IgnoredVariable { get; init; }
     }
 }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Notation;
 
 namespace KvStore.Daemon.Ctl.Arguments;
@@ -161,10 +160,7 @@ internal static class Parameters
             foreach (var token in result.Tokens)
             {
                 if (!RawArguments.LooksLikeOption(token.Value) || (mayBeNegative && char.IsAsciiDigit(token.Value[1]))) continue;
-                var meant = result.Parent is CommandResult parent ? Suggestion.Option(parent.Command, token.Value) : "";
-                if (meant.Length == 0 && result.Parent is not CommandResult { Command: ToolCommand { ChildUsage.Length: > 0 } })
-                    meant = "; put -- before arguments that begin with -";
-                result.AddError($"unknown option '{token.Value}'{meant}");
+                result.AddError($"unknown option '{token.Value}'");
             }
         });
         return argument;
