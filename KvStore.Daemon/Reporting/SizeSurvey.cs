@@ -41,14 +41,25 @@ internal sealed class SizeSurvey
 
     /// <param name="limit">How many folders it lists.</param>
     /// <param name="ask">Fetches one part.</param>
+    /// <param name="separator">Ends the name of a folder. Null = a slash.</param>
     /// <exception cref="KvException">A request has failed.</exception>
-    public static async Task<SizeSurvey> RunAsync(FeatureLevel level, int partitions, byte[] prefix, int limit, Func<SizesRequest, Task<SizesReply>> ask)
+    public static async Task<SizeSurvey> RunAsync(
+        FeatureLevel level, int partitions, byte[] prefix, int limit, Func<SizesRequest, Task<SizesReply>> ask,
+        byte[]? separator = null)
     {
         level.RequireSupport(FeatureLevel.Retention, "sizes");
         if (prefix.Length > Limits.KeyBytes) throw new KvException(KvError.TooLarge, $"a prefix has at most {Limits.KeyBytes} bytes");
+        if (separator is { Length: 0 or > SizesRequest.MaxSeparatorBytes })
+        {
+            throw new KvException(
+                KvError.InvalidRequest, $"the delimiter must have 1 to {SizesRequest.MaxSeparatorBytes} bytes");
+        }
+
+        var first = separator is null ? new SizesRequest(0, prefix) : new(0, prefix) { Separator = separator };
+        if (first.HasOtherSeparator) level.RequireSupport(SizesRequest.SeparatorLevel, "other separators than /");
         var survey = new SizeSurvey(prefix, limit, ask);
         foreach (var partition in KeyPartition.HasTag(prefix) ? [KeyPartition.Of(prefix, partitions)] : Enumerable.Range(0, partitions))
-            await survey.EnqueueAsync(new Source { Next = new SizesRequest((ushort)partition, prefix) });
+            await survey.EnqueueAsync(new Source { Next = first with { Partition = (ushort)partition } });
         while (survey._sources.Count > 0) await survey.SumFolderAsync();
         survey.Total = survey.Total.Plus(survey.Direct);
         return survey;

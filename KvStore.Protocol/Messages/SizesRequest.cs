@@ -5,17 +5,28 @@ namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// Asks the primary of a partition to count the next part of the records with a prefix.
-/// <code>u16 partition, bytes16 prefix, bytes16 cursor</code>
+/// <code>u16 partition, bytes16 prefix, bytes16 cursor, and a bytes8 separator unless that is a slash</code>
 /// </summary>
 /// <param name="Cursor">Empty, or <see cref="SizesReply.Next"/> of the part before.</param>
 internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix, ReadOnlyMemory<byte> Cursor = default)
 {
+    public const int MaxSeparatorBytes = byte.MaxValue;
+
+    /// <summary>The feature level that all nodes must support for another separator than the slash.</summary>
+    public const byte SeparatorLevel = 4;
+
+    /// <summary>What ends the name of a folder. It is not empty.</summary>
+    public byte[] Separator { get; init; } = [(byte)'/'];
+
+    public bool HasOtherSeparator => Separator is not [(byte)'/'];
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Partition);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Cursor.Span);
+        if (HasOtherSeparator) writer.Bytes8(Separator);
         writer.Complete();
     }
 
@@ -24,7 +35,9 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
     {
         var reader = new WireReader(body);
         var request = new SizesRequest(reader.ReadUInt16(), reader.ReadBytes16().ToArray(), reader.ReadBytes16().ToArray());
+        if (reader.Remaining > 0) request = request with { Separator = reader.ReadBytes8().ToArray() };
         reader.End();
+        if (request.Separator is []) throw new WireException(WireError.Malformed, "the separator is empty");
         return Math.Max(request.Prefix.Length, request.Cursor.Length) <= Limits.KeyBytes
             ? request
             : throw new WireException(WireError.Malformed, $"a prefix has at most {Limits.KeyBytes} bytes");
@@ -55,8 +68,8 @@ internal readonly record struct SizeRow(byte[] Name, long Keys, long KeyBytes, l
 /// <code>bytes16 next, row of the direct keys, list of folders, list of the largest records</code>
 /// </summary>
 /// <param name="Next">The key at which the next part begins. Empty after the last part.</param>
-/// <param name="Direct">The keys without a slash after the prefix.</param>
-/// <param name="Folders">In key order. Each name ends with the first slash after the prefix. The last folder may continue in the next part.</param>
+/// <param name="Direct">The keys without a separator after the prefix.</param>
+/// <param name="Folders">In key order. Each name ends with the first separator after the prefix. The last folder may continue in the next part.</param>
 internal sealed record SizesReply(ReadOnlyMemory<byte> Next, SizeRow Direct, IReadOnlyList<SizeRow> Folders, IReadOnlyList<SizeRow> Largest)
 {
     public const int MaxFolders = 1_000;

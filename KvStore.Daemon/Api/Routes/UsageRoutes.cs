@@ -14,9 +14,11 @@ internal static class UsageRoutes
         Type = "integer",
     };
 
+    private static readonly Parameter s_delimiter = new("delimiter", "what ends the name of a folder; default /");
+
     public static Route Sizes { get; } = new("GET", "/v1/sizes", "sizes", "Counts the keys and bytes of each folder under a prefix.", SizesAsync)
     {
-        Parameters = [Parameters.Prefix, s_limit, Parameters.Timeout],
+        Parameters = [Parameters.Prefix, s_delimiter, s_limit, Parameters.Timeout],
         Successes = [new(200, "the largest folders and keys", (Success.Json, [SizesDocument.Schema]))],
     };
 
@@ -38,7 +40,8 @@ internal static class UsageRoutes
                 // The merge is too much work for an event loop.
                 await request.Node.Worker.SwitchTo(request.Connection.Host);
                 return reply;
-            });
+            },
+            request.Bytes(s_delimiter));
         using var document = SizesDocument.Json(survey);
         return HttpResponse.Json(document.Finish());
     }

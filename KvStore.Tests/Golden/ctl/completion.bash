@@ -72,6 +72,7 @@ _kvctl() {
         --members) return ;;
         --cluster-secret) return ;;
         --by) COMPREPLY=($(compgen -W 'key node token' -- "$cur")); return ;;
+        --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -164,7 +165,7 @@ _kvctl() {
         'token revoke') words='--if-present --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'top') words='--by --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'du') asks=keys words='--limit --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'du') asks=keys words='--limit --separator --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'leases') asks=keys words='--owner --revoke --force --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

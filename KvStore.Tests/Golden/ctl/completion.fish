@@ -11,7 +11,7 @@ function __kvctl_ask
     end
 end
 complete -c kvctl -l help -d 'show help'
-complete -c kvctl -l endpoints -x -d 'addresses of any nodes, or the path of a Unix socket (default: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd:// connection string'
+complete -c kvctl -l endpoints -x -d 'addresses of any nodes, or the path of a Unix socket (default: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd:// connection string. Commands that only the local node runs ignore the variable'
 complete -c kvctl -l token-file -x -d 'a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
 complete -c kvctl -l json -d 'print JSON documents, one per line (see \'kvctl schema\')'
 complete -c kvctl -l timeout -x -d 'deadline of each request, also enforced by the servers (default 5s)'
@@ -321,6 +321,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from explain' -l key-base64 -d 'KEY
 complete -c kvctl -n '__fish_seen_subcommand_from top' -l by -x -a 'key node token' -d 'node (default), token for the busiest clients, or key for the busiest keys'
 complete -c kvctl -n '__fish_seen_subcommand_from du' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from du' -l limit -x -d 'list the N largest folders (default: 20)'
+complete -c kvctl -n '__fish_seen_subcommand_from du' -l separator -x -d 'what ends the name of a folder, such as : (default: /)'
 complete -c kvctl -n '__fish_seen_subcommand_from du' -l key-base64 -d 'PREFIX is base64-encoded'
 complete -c kvctl -n '__fish_seen_subcommand_from leases' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from leases' -l owner -x -d 'only the leases that this token has granted'

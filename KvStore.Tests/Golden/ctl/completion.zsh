@@ -64,6 +64,7 @@ _kvctl() {
         --members) return ;;
         --cluster-secret) return ;;
         --by) compadd -- key node token; return ;;
+        --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -117,7 +118,7 @@ _kvctl() {
             'schema:print the JSON Schema of a --json document'
             'completion:print a shell completion script'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -141,7 +142,7 @@ _kvctl() {
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -159,7 +160,7 @@ _kvctl() {
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -179,7 +180,7 @@ _kvctl() {
             '--key-base64:KEY and PREFIX are base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -198,7 +199,7 @@ _kvctl() {
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -218,7 +219,7 @@ _kvctl() {
             '--cursor:continue a scan that stopped at its --limit; repeat its other options'
             '--key-base64:PREFIX, --start and --end are base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -235,7 +236,7 @@ _kvctl() {
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--quiet:print only errors'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -246,7 +247,7 @@ _kvctl() {
             '--key:a key of the write (required)'
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -259,7 +260,7 @@ _kvctl() {
             '--key-base64:PREFIX is base64-encoded'
             '--local:do not require a quorum\: partitions without a primary are read from any replica, and may be stale'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -278,7 +279,7 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -294,7 +295,7 @@ _kvctl() {
             '--format:for a file\: env (default) or dotenv, as for import'
             '--yes:do not ask on a terminal before keys are deleted'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -305,7 +306,7 @@ _kvctl() {
             '--force:save an emptied file or broken JSON without a question'
             '--diff:show the changed lines of the values even without a terminal'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -319,7 +320,7 @@ _kvctl() {
             'disable:end the history of a prefix, and delete it'
             'purge:delete the past values of a key'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -332,7 +333,7 @@ _kvctl() {
             '--diff:show the changed lines of each value'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -341,7 +342,7 @@ _kvctl() {
             ) ;;
         'history list') asks=keys offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -353,7 +354,7 @@ _kvctl() {
             '--for:how long a replaced or deleted value is kept (default 30d)'
             '--yes:do not ask on a terminal before a limit is lowered'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -363,7 +364,7 @@ _kvctl() {
         'history disable') asks=keys offers=(
             '--yes:do not ask on a terminal'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -373,7 +374,7 @@ _kvctl() {
         'history purge') asks=keys offers=(
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -389,7 +390,7 @@ _kvctl() {
             '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -402,7 +403,7 @@ _kvctl() {
             'restore:reapply a discarded write'
             'delete:delete discarded writes for good'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -413,7 +414,7 @@ _kvctl() {
             '--key:list only the conflicts of this key'
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -422,7 +423,7 @@ _kvctl() {
             ) ;;
         'conflicts show') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -431,7 +432,7 @@ _kvctl() {
             ) ;;
         'conflicts restore') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -441,7 +442,7 @@ _kvctl() {
         'conflicts delete') offers=(
             '--all:delete all conflicts'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -457,7 +458,7 @@ _kvctl() {
             '--settle:restart CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
             '--stop-timeout:at a restart, the time from SIGTERM to SIGKILL (default 30s)'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -472,7 +473,7 @@ _kvctl() {
             '--max-memory:fail if the watched records need more memory than this (default\: 256MiB)'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -486,7 +487,7 @@ _kvctl() {
             '--evict:run no command, but make the holder stop its own at its next renewal, and release'
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -498,7 +499,7 @@ _kvctl() {
             '--key-base64:each KEY is base64-encoded'
             '--value-base64:each VALUE is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -511,7 +512,7 @@ _kvctl() {
             '--wait:give up after this time, with status 4 if the lock is still held; 0 tries once (default\: no limit)'
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -536,7 +537,7 @@ _kvctl() {
             'new-secret:print a random secret for cluster.secret_file'
             'secret:print the cluster'\''s secret, for cluster.secret_file'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -550,7 +551,7 @@ _kvctl() {
             '--secured:require TLS and client tokens even though the node listens only on loopback'
             '--if-absent:succeed without a change if this node is a member of such a cluster'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -561,7 +562,7 @@ _kvctl() {
             '--address:address to advertise to peers and clients; use it if the host has several addresses or a preferred DNS name'
             '--detach:return without waiting for data to be rebalanced to this node'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -571,7 +572,7 @@ _kvctl() {
         'cluster invite') offers=(
             '--plan:dry run\: show how much data would move, and change nothing'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -581,7 +582,7 @@ _kvctl() {
         'cluster replace') asks=nodes offers=(
             '--plan:dry run\: show how much data would move, and change nothing'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -592,7 +593,7 @@ _kvctl() {
             '--plan:dry run\: show how much data would move, and change nothing'
             '--detach:return at once, without waiting for the operation to finish'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -604,7 +605,7 @@ _kvctl() {
             '--detach:return at once, without waiting for the operation to finish'
             '--weight:set a node'\''s relative share of the data, from 1 to 64 (default 1); may be repeated'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -616,7 +617,7 @@ _kvctl() {
             '--plan:dry run\: show which replica each partition would recover from, and change nothing'
             '--yes:skip the confirmation prompt; required when standard input is not a terminal'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -625,7 +626,7 @@ _kvctl() {
             ) ;;
         'cluster acknowledge') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -636,7 +637,7 @@ _kvctl() {
             '--finish:retire the old key, once all clients have new connection strings'
             '--force:with --finish\: proceed even if clients still use old connection strings; tokens that were not rotated are revoked'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -645,7 +646,7 @@ _kvctl() {
             ) ;;
         'cluster finalize-upgrade') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -656,7 +657,7 @@ _kvctl() {
             '--watch:refresh every second; press q to quit'
             '--wait:wait up to this long for the cluster to be healthy, also while the node starts or waits for its cluster'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -665,7 +666,7 @@ _kvctl() {
             ) ;;
         'cluster ring') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -674,7 +675,7 @@ _kvctl() {
             ) ;;
         'cluster members') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -683,7 +684,7 @@ _kvctl() {
             ) ;;
         'cluster ca') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -692,7 +693,7 @@ _kvctl() {
             ) ;;
         'cluster new-secret') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -701,7 +702,7 @@ _kvctl() {
             ) ;;
         'cluster secret') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -716,7 +717,7 @@ _kvctl() {
             'pause:pause replica moves, for example for maintenance'
             'resume:resume replica moves'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -725,7 +726,7 @@ _kvctl() {
             ) ;;
         'op list') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -734,7 +735,7 @@ _kvctl() {
             ) ;;
         'op show') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -743,7 +744,7 @@ _kvctl() {
             ) ;;
         'op wait') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -754,7 +755,7 @@ _kvctl() {
             '--plan:dry run\: show how much data would move, and change nothing'
             '--detach:return at once, without waiting for the operation to finish'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -763,7 +764,7 @@ _kvctl() {
             ) ;;
         'op pause') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -772,7 +773,7 @@ _kvctl() {
             ) ;;
         'op resume') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -785,7 +786,7 @@ _kvctl() {
             'drain:move a node'\''s primaries to other nodes'
             'admit:force the local node to use its cloned data'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -794,7 +795,7 @@ _kvctl() {
             ) ;;
         'node safe-to-stop') asks=nodes offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -803,7 +804,7 @@ _kvctl() {
             ) ;;
         'node safe-to-wipe') asks=nodes offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -813,7 +814,7 @@ _kvctl() {
         'node drain') asks=nodes offers=(
             '--undo:end the drain, so that the node can be a primary again'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -822,7 +823,7 @@ _kvctl() {
             ) ;;
         'node admit') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -831,7 +832,7 @@ _kvctl() {
             ) ;;
         'repair') asks=nodes offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -842,7 +843,7 @@ _kvctl() {
             'why:show what blocks garbage collection of tombstones'
             'forget:stop keeping tombstones for a removed node'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -853,7 +854,7 @@ _kvctl() {
             '--key-base64:KEY is base64-encoded'
             '--partition:check only this partition'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -862,7 +863,7 @@ _kvctl() {
             ) ;;
         'gc forget') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -878,7 +879,7 @@ _kvctl() {
             'drill:test a snapshot by restoring it into a temporary cluster'
             'list:list the restore points in a directory'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -891,7 +892,7 @@ _kvctl() {
             '--strict:fail rather than save partitions of different moments'
             '--no-pause:do not pause writes; the partitions are then of different moments'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -901,7 +902,7 @@ _kvctl() {
         'snapshot info') offers=(
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -911,7 +912,7 @@ _kvctl() {
         'snapshot verify') offers=(
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -930,7 +931,7 @@ _kvctl() {
             '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -941,7 +942,7 @@ _kvctl() {
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -951,7 +952,7 @@ _kvctl() {
         'snapshot drill') offers=(
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -960,7 +961,7 @@ _kvctl() {
             ) ;;
         'snapshot list') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -974,7 +975,7 @@ _kvctl() {
             'rotate:issue a new secret for a token'
             'revoke:revoke a token and close its connections'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -988,7 +989,7 @@ _kvctl() {
             '--secret-file:derive the token'\''s secret from NAME and this file, such as the output of '\''kvctl cluster new-secret'\'', instead of drawing it'
             '--if-absent:succeed without a change if the token exists as asked'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1000,7 +1001,7 @@ _kvctl() {
             '--cluster-secret:the file with the cluster'\''s secret'
             '--secret-file:the file that '\''kvctl token create --secret-file'\'' gets'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1009,7 +1010,7 @@ _kvctl() {
             ) ;;
         'token list') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1020,7 +1021,7 @@ _kvctl() {
             '--finish:retire the old secret, once all clients have the new connection string'
             '--force:with --finish\: proceed even if clients still use the old secret; without --finish\: reissue the new connection string if you lost it'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1030,7 +1031,7 @@ _kvctl() {
         'token revoke') offers=(
             '--if-present:succeed without a change if there is no such token'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1040,7 +1041,7 @@ _kvctl() {
         'explain') asks=keys offers=(
             '--key-base64:KEY is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1050,7 +1051,7 @@ _kvctl() {
         'top') offers=(
             '--by:node (default), token for the busiest clients, or key for the busiest keys'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1059,9 +1060,10 @@ _kvctl() {
             ) ;;
         'du') asks=keys offers=(
             '--limit:list the N largest folders (default\: 20)'
+            '--separator:what ends the name of a folder, such as \: (default\: /)'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1074,7 +1076,7 @@ _kvctl() {
             '--force:with --revoke\: also revoke locks, although their holders may still run'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1083,7 +1085,7 @@ _kvctl() {
             ) ;;
         'doctor') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1093,7 +1095,7 @@ _kvctl() {
         'check') offers=(
             '--snapshot-age:warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1118,7 +1120,7 @@ _kvctl() {
             '--zipf:Zipf exponent of the key distribution; 0 is uniform (default 0)'
             '--no-fill:do not preload the keys; gets may then miss'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1165,7 +1167,7 @@ _kvctl() {
             'watch'
             '--man:print the whole help as a man page\: kvctl help --man | man -l -'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1174,7 +1176,7 @@ _kvctl() {
             ) ;;
         'version') offers=(
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1229,7 +1231,7 @@ _kvctl() {
             'kvd.whoami/1'
             'kvd.write/1'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
@@ -1241,7 +1243,7 @@ _kvctl() {
             'fish'
             'zsh'
             '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'

@@ -62,8 +62,9 @@ internal readonly ref struct CountSizes(SizesRequest request) : IRequest<CountSi
                 if (scan.Info.IsDead(nowMs)) continue;
                 var record = new SizeRow([], 1, key.Length, scan.ValueBytes);
                 if (largest.Takes(record.Bytes)) largest.Add(record with { Name = key.ToArray() });
-                var folder = key[..(prefix.Length + key[prefix.Length..].IndexOf((byte)'/') + 1)];
-                if (folder.Length == prefix.Length) direct = direct.Plus(record);
+                var nameBytes = key[prefix.Length..].IndexOf(request.Separator);
+                var folder = nameBytes < 0 ? [] : key[..(prefix.Length + nameBytes + request.Separator.Length)];
+                if (folder.IsEmpty) direct = direct.Plus(record);
                 else if (folders is [.., var last] && folder.SequenceEqual(last.Name)) folders[^1] = last.Plus(record);
                 else
                 {
