@@ -53,7 +53,11 @@ internal static class SizesDocument
             new("direct_keys", Shape.Integer, "the number of keys without a separator after the prefix"),
             new("direct_bytes", Shape.Integer, "the size of those keys and their values"),
             new("folders", Shape.List(Shape.Object(
-                [new("prefix", Shape.Bytes, "the folder, with its separator"), new("key_count", Shape.Integer, "its keys, at any depth"), .. Sizes])),
+                [
+                    new("prefix", Shape.Bytes, "the folder, with its separator"),
+                    new("key_count", Shape.Integer, "its keys, at any depth"),
+                    .. Sizes,
+                ])),
                 "the largest folders, the largest first"),
             new("largest_keys", Shape.List(Shape.Object([RecordFields.Key, .. Sizes])), "the ten largest records, the largest first"),
         ]);

@@ -92,8 +92,8 @@ public static partial class KvClientExtensions
         this IKvClient client, IEnumerable<string> keys, ReadOptions options = default, CancellationToken cancellation = default)
     {
         ReadOnlyMemory<byte>[] encoded = [.. keys.Select(key => ((KvBytes)key).Encode(nameof(keys)))];
-        var results = await Translate(client.GetManyAsync(encoded, options, cancellation), cancellation).ConfigureAwait(false)
-            ?? throw Require.NoResult(nameof(client.GetManyAsync));
+        var results = await Translate(client.GetManyAsync(encoded, options, cancellation), cancellation)
+            .ConfigureAwait(false) ?? throw Require.NoResult(nameof(client.GetManyAsync));
         if (Array.Exists(results, result => result.Error == KvError.Cancelled)) cancellation.ThrowIfCancellationRequested();
         return results;
     }

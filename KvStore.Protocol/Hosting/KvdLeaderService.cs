@@ -47,7 +47,7 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
     }
 
     /// <summary>Returns what has interrupted the work, or null if it has ended by itself.</summary>
-    private async Task<(string? Interruption, Exception? Failure)> LeadOnceAsync(KvLock held, CancellationToken stopping)
+    private async Task<(string? Reason, Exception? Failure)> LeadOnceAsync(KvLock held, CancellationToken stopping)
     {
         using var leading = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stopping);
         try

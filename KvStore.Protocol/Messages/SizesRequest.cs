@@ -69,7 +69,9 @@ internal readonly record struct SizeRow(byte[] Name, long Keys, long KeyBytes, l
 /// </summary>
 /// <param name="Next">The key at which the next part begins. Empty after the last part.</param>
 /// <param name="Direct">The keys without a separator after the prefix.</param>
-/// <param name="Folders">In key order. Each name ends with the first separator after the prefix. The last folder may continue in the next part.</param>
+/// <param name="Folders">
+/// In key order. Each name ends with the first separator after the prefix. The last may continue in the next part.
+/// </param>
 internal sealed record SizesReply(ReadOnlyMemory<byte> Next, SizeRow Direct, IReadOnlyList<SizeRow> Folders, IReadOnlyList<SizeRow> Largest)
 {
     public const int MaxFolders = 1_000;

@@ -23,7 +23,7 @@ internal sealed class TraceQuotas
         private int _taken;
         private int _refused;
 
-        /// <summary>Returns how many calls were refused since the last one that was not. Returns null if this one is refused.</summary>
+        /// <summary>Returns null if it refuses the call, and else how many it has refused just before.</summary>
         public int? Take(long nowNs)
         {
             lock (_gate)
