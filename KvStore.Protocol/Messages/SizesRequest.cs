@@ -5,7 +5,7 @@ namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// Asks the primary of a partition to count the next part of the records with a prefix.
-/// <code>u16 partition, bytes16 prefix, bytes16 cursor, and a bytes8 separator unless that is a slash</code>
+/// <code>u16 partition, bytes16 prefix, bytes16 cursor, and with the partition's highest bit: bytes8 separator</code>
 /// </summary>
 /// <param name="Cursor">Empty, or <see cref="SizesReply.Next"/> of the part before.</param>
 internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix, ReadOnlyMemory<byte> Cursor = default)
@@ -15,6 +15,9 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
     /// <summary>The feature level that all nodes must support for another separator than the slash.</summary>
     public const byte SeparatorLevel = 4;
 
+    /// <summary>A flag in the partition. Without it, the separator is a slash, as older nodes expect.</summary>
+    private const ushort WithSeparator = 0x8000;
+
     /// <summary>What ends the name of a folder. It is not empty.</summary>
     public byte[] Separator { get; init; } = [(byte)'/'];
 
@@ -23,7 +26,7 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
-        writer.UInt16(Partition);
+        writer.UInt16(HasOtherSeparator ? (ushort)(Partition | WithSeparator) : Partition);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Cursor.Span);
         if (HasOtherSeparator) writer.Bytes8(Separator);
@@ -34,8 +37,10 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
     public static SizesRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
-        var request = new SizesRequest(reader.ReadUInt16(), reader.ReadBytes16().ToArray(), reader.ReadBytes16().ToArray());
-        if (reader.Remaining > 0) request = request with { Separator = reader.ReadBytes8().ToArray() };
+        var head = reader.ReadUInt16();
+        var request = new SizesRequest(
+            (ushort)(head & ~WithSeparator), reader.ReadBytes16().ToArray(), reader.ReadBytes16().ToArray());
+        if ((head & WithSeparator) != 0) request = request with { Separator = reader.ReadBytes8().ToArray() };
         reader.End();
         if (request.Separator is []) throw new WireException(WireError.Malformed, "the separator is empty");
         return Math.Max(request.Prefix.Length, request.Cursor.Length) <= Limits.KeyBytes

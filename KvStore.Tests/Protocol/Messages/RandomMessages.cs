@@ -33,7 +33,11 @@ internal static class RandomMessages
         new("KeyHistory", r => Bytes(RandomHistories.Request(r).Encode), b => Bytes(KeyHistoryRequest.Decode(b.Span).Encode)),
         new("KeyHistoryReply", r => Bytes(RandomHistories.Reply(r).Encode), b => Bytes(KeyHistoryReply.Decode(b.Span).Encode)),
         new(
-            "Sizes", r => Bytes(new SizesRequest(U16(r), Blob(r, 9), Blob(r, 9)) { Separator = Blob(r, 3, 1) }.Encode),
+            "Sizes",
+            r => Bytes(new SizesRequest((ushort)r.Next(4096), Blob(r, 9), Blob(r, 9))
+            {
+                Separator = r.Next(2) == 0 ? [(byte)'/'] : Blob(r, 3, 1),
+            }.Encode),
             b => Bytes(SizesRequest.Decode(b.Span).Encode)),
         new("SizesReply", r => Bytes(RandomUsage.Sizes(r).Encode), b => Bytes(SizesReply.Decode(b.Span).Encode)),
         new("Activity", r => Bytes(new ActivityFilter(true, "shop", [Blob(r, 9)]).Encode), b => Bytes(ActivityFilter.Decode(b.Span).Encode)),
