@@ -257,10 +257,11 @@ public sealed class MemberHealth
 
     /// <summary>Reports preferred partitions of the member that others lead.</summary>
     private static Finding Await(int partitions, uint slownessMs) => slownessMs == 0
-        ? new Finding(HealthState.Balancing, $"is about to become primary of {Count(partitions, "partition")} again")
+        ? new Finding(HealthState.Balancing, $"is about to become primary of {Count(partitions, "partition")}")
         : new Finding(
             HealthState.Balancing,
-            $"does not become primary of {Count(partitions, "partition")} again, because a write would take {Duration(slownessMs)} there",
+            $"does not become primary of {Count(partitions, "partition")}, "
+            + $"because a write would take {Duration(slownessMs)} there",
             "If that latency is unexpected, check the network between the nodes, and its disk.");
 
     private IEnumerable<Finding> FindInReplicas(IReadOnlyCollection<PeerView> seen)

@@ -259,9 +259,10 @@ public sealed class ClusterHealthTests
         }
 
         Cluster(0).Level.ShouldBe(HealthLevel.Healthy);
-        Cluster(0).Members[2].Findings.Single().What.ShouldBe("is about to become primary of 5 partitions again");
+        Cluster(0).Members[2].Findings.Single().What.ShouldBe("is about to become primary of 5 partitions");
         Cluster(130).Level.ShouldBe(HealthLevel.Healthy);
-        Cluster(130).Members[2].Findings.Single().What.ShouldBe("does not become primary of 5 partitions again, because a write would take 130 ms there");
+        Cluster(130).Members[2].Findings.Single().What
+            .ShouldBe("does not become primary of 5 partitions, because a write would take 130 ms there");
     }
 
     [Test]
