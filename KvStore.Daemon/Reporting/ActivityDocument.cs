@@ -19,6 +19,10 @@ internal static class ActivityDocument
         new("writes_per_second", Shape.Number, "estimated writes"),
     ];
 
+    private static Field Errors => new(
+        "errors_per_second", Shape.Number,
+        "estimated failures, without failed conditions; a token with prefixes gets 0 for other tokens");
+
     public static void RequireSupport(FeatureLevel level) => level.RequireSupport(FeatureLevel.Retention, "the busiest clients and keys");
 
     public static DocumentWriter Json(ActivityReply activity, NodeNames names) => new DocumentWriter(Schema, ok: true)
@@ -48,7 +52,7 @@ internal static class ActivityDocument
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The busiest clients and keys, estimated from a sample of the last five seconds.",
         [
-            new("top_clients", Shape.List(Shape.Object([.. Rates, new("errors_per_second", Shape.Number, "estimated failures, without failed conditions")])),
+            new("top_clients", Shape.List(Shape.Object([.. Rates, Errors])),
                 "up to 100 clients, the busiest first"),
             new("top_keys", Shape.List(Shape.Object(
                 [RecordFields.Key, new("is_prefix", Shape.Flag, "whether it is the start of a scan, a watch, or a key of over 256 bytes"), .. Rates])),

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
@@ -87,7 +88,20 @@ internal sealed class UsageTests
         (await _cluster.Nodes[1].MetricAsync("kvd_token_errors_total{token=\"web\"}")).ShouldBeGreaterThanOrEqualTo(2);
         (await _cluster.Nodes[2].MetricAsync("kvd_token_requests_total{token=\"coredns\"}")).ShouldBeGreaterThanOrEqualTo(1);
         using var top = BackgroundProcess.Kvctl(_cluster.Nodes[0].LocalSocket, "top", "--by", "token");
-        top.Prints("ERRORS/S  CLIENT");
+        await Eventually.HoldsAsync(async () =>
+        {
+            await etcd.PutAsync("hot");
+            await web.SendAsync("GET /v1/keys/hot/forbidden");
+            return HasRow(reads: true, errors: true, "web") && HasRow(reads: false, errors: false, "coredns");
+        });
+        top.Out.ShouldContain("READS/S  WRITES/S  ERRORS/S  CLIENT");
+
+        // A client that does not read has writes.
+        bool HasRow(bool reads, bool errors, string token) => Regex.IsMatch(
+            top.Out,
+                $@"(?m)^ *{Rate(reads)} +{(reads ? @"\S+" : Rate(true))} +{Rate(errors)} +{token} from 127\.0\.0\.1$");
+
+        static string Rate(bool isPositive) => isPositive ? @"(0\.[1-9]|[1-9]\S*)" : "0";
 
         static async Task<JsonElement> ActivityAsync(Api.ApiClient http) => (await http.SendAsync("GET /v1/activity")).Expect(200).Lines.Single();
 
