@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvStore.Core.Storage;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using static KvStore.Daemon.Diagnostics.SampledMetric;
@@ -101,10 +102,14 @@ internal static class MetricTable
     [
         Gauge("kvd_connections", "Open client connections, and connections that are still in their handshake.", s => s.Connections),
         Counter("kvd_frames_total", "Frames received and sent.", ["direction"], s => [new(s.FramesReceived, "in"), new(s.FramesSent, "out")]),
-        Counter("kvd_token_requests_total", "Requests that clients have sent to this node. After 100 tokens, further ones count as (other).", ["token"],
-            s => s.Tokens.Select(counts => new Series(counts.Requests, counts.Label))),
-        Counter("kvd_token_errors_total", "Those of them that have failed. A failed condition and an absent key do not count.", ["token"],
-            s => s.Tokens.Select(counts => new Series(counts.Errors, counts.Label))),
+        TokenCounter(
+            "kvd_token_requests_total",
+            "Requests that clients have sent to this node. Beyond 100 valid tokens, further ones count as (other).",
+            counts => counts.Requests),
+        TokenCounter(
+            "kvd_token_errors_total",
+            "Those of them that have failed. A failed condition and an absent key do not count.",
+            counts => counts.Errors),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),
     ];
@@ -165,4 +170,10 @@ internal static class MetricTable
 
     private static Func<NodeSample, IEnumerable<Series>> PerLevel(Func<LevelStatistics, double> read) =>
         s => s.Storage?.Levels.Select((level, number) => new Series(read(level), number.ToString(CultureInfo.InvariantCulture))) ?? [];
+
+    private static SampledMetric TokenCounter(string name, string help, Func<TokenCounts, long> read) =>
+        new(name, help, IsCounter: true, ["token"], s => s.Tokens.Select(token => new Series(read(token), token.Label)))
+        {
+            HasTransientSeries = true,
+        };
 }

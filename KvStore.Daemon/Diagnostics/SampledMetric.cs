@@ -9,6 +9,9 @@ internal readonly record struct Series(double Value, params string[] Labels);
 /// <param name="Read">Returns all series that exist now. A gauge's other series disappear, such as the lag of a removed peer.</param>
 internal sealed record SampledMetric(string Name, string Help, bool IsCounter, string[] Labels, Func<NodeSample, IEnumerable<Series>> Read)
 {
+    /// <summary>Whether a counter's series disappear, too. One that returns begins at 0.</summary>
+    public bool HasTransientSeries { get; init; }
+
     /// <param name="read">Returns null if the value is unknown. The scrape then has no series.</param>
     public static SampledMetric Gauge(string name, string help, Func<NodeSample, double?> read) =>
         Gauge(name, help, [], sample => read(sample) is { } value ? [new Series(value)] : []);
@@ -30,6 +33,7 @@ internal sealed record SampledMetric(string Name, string Help, bool IsCounter, s
             var counter = factory.CreateCounter(Name, Help, Labels);
             return sample =>
             {
+                if (HasTransientSeries) counter.GetAllLabelValues().ToList().ForEach(counter.RemoveLabelled);
                 foreach (var series in Read(sample)) counter.WithLabels(series.Labels).IncTo(series.Value);
             };
         }

@@ -50,7 +50,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly NodeMetrics _metrics = new(BuildInfo.Version);
     private readonly long _startedMs = Environment.TickCount64;
     private readonly TraceExport? _traces;
-    private readonly Timer _samplerTimer;
+    private readonly Timer _secondTimer;
     private readonly NodeRunner _runner;
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
@@ -93,7 +93,6 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _loops = new EventLoops(options.Shards, fatal);
         var platform = new OsPlatform(config, files, _clock, fatal);
         Activity = new ClientActivity(_clock);
-        _samplerTimer = WholeSeconds.Every(Activity.Sampler.Tick);
         _traces = config.OtlpEndpoint is { } collector ? new TraceExport(collector, config.NodeName, _clock, _log) : null;
         _runner = new NodeRunner(config.DataDirectory, options, platform, _loops, new MetricsObserver(_metrics, Activity.Sampler, _traces), _log);
         Lifecycle = new NodeLifecycle(config, options, platform, _runner, _log);
@@ -102,6 +101,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _keyCheck = new KeyCheck(Lifecycle, _log);
         _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, platform, _log);
         Overview = new OverviewSource(config, () => Node, _metrics, _clock);
+        _secondTimer = WholeSeconds.Every(Tick);
     }
 
     public NodeLifecycle Lifecycle { get; }
@@ -331,7 +331,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _loops.Dispose();
         _http?.DisposeAsync().AsTask().GetAwaiter().GetResult();
         Overview.Dispose();
-        _samplerTimer.Dispose();
+        _secondTimer.Dispose();
         _traces?.Dispose();
         _metrics.Dispose();
         _lock.Dispose();
@@ -340,6 +340,12 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private static KvdStartException Exposed(Setting setting, HostPort address) => new(
         $"this cluster is open: at {address}, any client that reaches this host may read and write. "
         + $"To admit only this host, set {setting.Key} = 127.0.0.1:{address.Port}. Otherwise accept the risk with network.insecure = true");
+
+    private void Tick()
+    {
+        Activity.Sampler.Tick();
+        if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TimeMs);
+    }
 
     private void Serve(in RequestFrame request)
     {

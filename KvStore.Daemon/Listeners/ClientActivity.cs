@@ -65,6 +65,16 @@ internal sealed class ClientActivity(IClock clock)
         if (error is not (GrpcCode.FailedPrecondition or GrpcCode.NotFound)) CountError(client);
     }
 
+    /// <summary>Frees the labels of the tokens that are revoked, or have expired.</summary>
+    /// <param name="nowMs">The cluster time, or 0 if it is unknown.</param>
+    public void ReleaseLabels(IEnumerable<AccessToken> tokens, ulong nowMs)
+    {
+        var valid = tokens.Where(token => token.EndsMs == 0 || token.EndsMs > nowMs).Select(token => token.Name);
+        lock (_others)
+            foreach (var name in _tokens.Keys.Except(valid))
+                if (_tokens.TryRemove(name, out _)) _labels--;
+    }
+
     private void CountError(Author? client)
     {
         if (client is null) return;

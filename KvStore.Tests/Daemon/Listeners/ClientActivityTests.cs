@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Core.Io;
+using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -47,6 +48,43 @@ internal sealed class ClientActivityTests
         foreach (var error in (KvError[])[KvError.NoQuorum, KvError.ConditionFailed, KvError.NotFound]) _activity.OnError(Token("t0"), error);
         var counts = _activity.Counts.ToDictionary(token => token.Label, token => (token.Requests, token.Errors));
         (counts.Count, counts["t0"], counts["(other)"]).ShouldBe((101, (20, 1), (1_000, 0)));
+    }
+
+    [Test]
+    public void Revoked_and_expired_tokens_give_up_their_labels_and_their_series()
+    {
+        using var metrics = new NodeMetrics("1");
+        metrics.ReadSamplesFrom(() => new NodeSample { Tokens = [.. _activity.Counts] });
+        for (var i = 0; i < 200; i++) Get($"t{i % 100}", "k");
+        Series().Length.ShouldBe(100);
+
+        AccessToken[] tokens = [Listed("t0", endsMs: 0), Listed("t1", endsMs: 51), Listed("t2", endsMs: 50)];
+        _activity.ReleaseLabels(tokens, nowMs: 50);
+        foreach (var token in (string[])["shop", "t3"]) Get(token, "k");
+        Series().ShouldBe(["\"shop\"} 1", "\"t0\"} 2", "\"t1\"} 2", "\"t3\"} 1"], ignoreOrder: true);
+
+        static AccessToken Listed(string name, ulong endsMs) =>
+            new(name, AccessRole.Read) { Hash = AccessToken.NoHash, EndsMs = endsMs };
+
+        string[] Series() =>
+        [
+            .. Encoding.UTF8.GetString(metrics.ExportText().Span).Split("kvd_token_requests_total{token=").Skip(1)
+                .Select(rest => rest.Split('\n')[0]),
+        ];
+    }
+
+    /// <summary>An error has no key, so it may concern one outside the prefixes.</summary>
+    [Test]
+    public void A_token_with_prefixes_sees_only_its_own_errors()
+    {
+        foreach (var token in (string[])["web", "shop"])
+        {
+            Get(token, "web/k");
+            _activity.OnError(Token(token), KvError.NoQuorum);
+        }
+
+        _activity.Sampler.Read(new ActivityFilter(ShowsKeys: true, "web", ["web/"u8.ToArray()])).Clients
+            .Select(row => (row.Client.Name, row.Reads, row.Errors)).ShouldBe([("web", 1, 1), ("shop", 1, 0)]);
     }
 
     [Test]
