@@ -10,7 +10,27 @@ public static class UpgradeNews
     public const int TrialHours = 7 * 24;
 
     /// <summary>Returns sentences for the operator. Empty if no upgrade is in progress.</summary>
-    public static string Of(ClusterHealth cluster)
+    public static string Of(ClusterHealth cluster) =>
+        HaltOf(cluster) is { } halt ? $"{halt.What}. {halt.Advice}" : ProgressOf(cluster);
+
+    /// <summary>Says why a rollout has stopped, and how to continue. Null if it has not.</summary>
+    internal static (string What, string Advice)? HaltOf(ClusterHealth cluster)
+    {
+        var running = cluster.Members.Where(member => member.Status is not null).ToList();
+        var lost = RestartTurn.Awaited(cluster).Except(running.Select(member => member.Member.Name)).ToList();
+        if (lost.Count == 0) return null;
+        var waiting = running.FindAll(member => member.Status!.AwaitsRestart);
+        var what = $"{Spoken.And(lost)} {(lost.Count == 1 ? "has" : "have")} not come back during an upgrade, "
+            + $"so no other node restarts automatically{(waiting.Count > 0 ? $" (waiting: {NamesOf(waiting)})" : "")}";
+        var next = waiting.Concat(running).First().Member;
+        var remedy = StopSafety.Of(cluster, [next.Node]).IsSafe
+            ? $"install a release that works on all hosts. When {next.Name} is listed as waiting, restart it yourself: "
+                + "the others follow after it has run for a minute."
+            : $"install a release that works on all hosts, on that of {lost[0]} last, and start {lost[0]}.";
+        return (what, $"On the host of {lost[0]}, 'sudo journalctl -u kvd' says why. To continue, {remedy}");
+    }
+
+    private static string ProgressOf(ClusterHealth cluster)
     {
         if (cluster.Members.Where(member => member.Status is { AwaitsRestart: true }).ToList() is { Count: > 0 } waiting)
             return $"The binary of {NamesOf(waiting)} was replaced. "

@@ -3,8 +3,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// The newest restore point on a node's host.
-/// <code>u64 time, u64 age, u8 flags (1 not consistent, 2 the host has increments)</code>
+/// The newest usable restore point on a node's host.
+/// <code>
+/// u64 time, u64 age, u8 flags (1 not consistent, 2 the host has increments), string problem, string advice
+/// </code>
 /// </summary>
 /// <param name="TimeMs">Its time since the Unix epoch, or 0 if there is none.</param>
 /// <param name="AgeMs">Its age by the clock of that host.</param>
@@ -15,16 +17,28 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
 
     public static BackupReport None { get; } = new(0, 0, false, false);
 
+    /// <summary>What is wrong with the host's snapshot directory, as a clause. Empty if nothing is.</summary>
+    public string Problem { get; init; } = "";
+
+    /// <summary>What to do about the problem, as sentences.</summary>
+    public string Advice { get; init; } = "";
+
     public void Encode(ref WireWriter writer)
     {
         writer.UInt64(TimeMs);
         writer.UInt64(AgeMs);
         writer.UInt8((byte)((IsInconsistent ? InconsistentFlag : 0) | (HasIncrements ? IncrementsFlag : 0)));
+        writer.String(Problem);
+        writer.String(Advice);
     }
 
     public static BackupReport Decode(ref WireReader reader)
     {
         var (timeMs, ageMs, flags) = (reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt8());
-        return new(timeMs, ageMs, (flags & InconsistentFlag) != 0, (flags & IncrementsFlag) != 0);
+        return new(timeMs, ageMs, (flags & InconsistentFlag) != 0, (flags & IncrementsFlag) != 0)
+        {
+            Problem = reader.ReadString(),
+            Advice = reader.ReadString(),
+        };
     }
 }

@@ -57,7 +57,8 @@ public enum NodeState : byte
 /// u8 1 = it waits for its turn to restart,
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
 /// string address of its etcd listener, <see cref="UsageReport"/>,
-/// u16 count, each: u16 member at whose address a node of another cluster answers
+/// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
+/// list of strings: the members for which a rollout waits
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -178,6 +179,11 @@ public sealed partial record StatusReply
     /// <summary>The members at whose addresses a node of another cluster answers, which clients would accept.</summary>
     internal IReadOnlyList<ushort> Foreign { get; init; } = [];
 
+    /// <summary>
+    /// The names of the members that went down during a rollout, and have not run for a minute since.
+    /// </summary>
+    internal IReadOnlyList<string> AwaitedMembers { get; init; } = [];
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -232,6 +238,7 @@ public sealed partial record StatusReply
         Usage.Encode(ref writer);
         writer.Numbers(Foreign);
         Backup.Encode(ref writer);
+        writer.List(AwaitedMembers, static (ref element, name) => element.String(name));
         writer.Complete();
     }
 
@@ -286,6 +293,7 @@ public sealed partial record StatusReply
             Usage = UsageReport.Decode(ref reader),
             Foreign = reader.ReadNumbers(Limits.MaxNodes),
             Backup = BackupReport.Decode(ref reader),
+            AwaitedMembers = reader.ReadList(static (ref element) => element.ReadString(), Limits.MaxNodes),
         };
     }
 }

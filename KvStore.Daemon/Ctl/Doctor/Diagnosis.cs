@@ -33,6 +33,7 @@ internal static class Diagnosis
     {
         if (cluster.Level != HealthLevel.Healthy)
             yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
+        if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
         if (SnapshotAge.Of(cluster, now) is var age && (age is null || age > s_latestSnapshot))
             yield return new(
                 Capital(SnapshotAge.Describe(age)),

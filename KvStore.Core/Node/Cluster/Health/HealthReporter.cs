@@ -34,6 +34,8 @@ internal sealed class HealthReporter(
 
     private readonly HashSet<NodeId> _informed = [];
     private readonly ByteBuffer _buffer = new();
+    private readonly RolloutTracker _rollout = new();
+    private string[] _awaitedMembers = [];
     private ulong _informedVersion;
     private ClusterHealth? _health;
     private string _seen = "";
@@ -60,6 +62,9 @@ internal sealed class HealthReporter(
 
     /// <summary>The host sets this, so that all members learn of its restore points.</summary>
     public BackupReport Backup { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = BackupReport.None;
+
+    /// <summary>The median of the members' clocks, since the Unix epoch. Any thread.</summary>
+    public long WallMs => context.Clock.WallMs;
 
     public RollbackDetector Rollbacks { get; } = new(context, watermarks);
 
@@ -122,6 +127,7 @@ internal sealed class HealthReporter(
             AddressObstacle = context.AddressBlockedReason,
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,
+            AwaitedMembers = Volatile.Read(ref _awaitedMembers),
             Name = self.Name,
             Address = self.Address,
             Zone = self.Zone,
@@ -278,6 +284,7 @@ internal sealed class HealthReporter(
         var health = new ClusterHealth(now, [.. now.Members.Select(member => new MemberAnswer(
             member, member.Node == own.Node ? own : heartbeats.Find(new NodeId(member.Node))?.Report))]);
         Volatile.Write(ref _health, health);
+        Volatile.Write(ref _awaitedMembers, _rollout.Update(health));
         if (heartbeats.KnowsWhoIsDown) LogChange(health);
     }
 
