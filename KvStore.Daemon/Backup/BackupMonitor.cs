@@ -1,73 +1,76 @@
-using System.Collections.Concurrent;
-using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Backup;
 
-/// <summary>Finds the newest restore point in a node's snapshot directory. Any thread.</summary>
-internal sealed class BackupMonitor(string directory)
+/// <summary>
+/// Runs one scan of the snapshot directory at a time, on a thread of its own, and keeps the last result. So a mount
+/// that hangs blocks only that thread. Any thread.
+/// </summary>
+internal sealed class BackupMonitor(string directory, Func<BackupState> scan, TimeProvider time)
 {
-    /// <summary>Each minute adds an increment, and only the last few are looked at.</summary>
-    private const int MaxKnownFiles = 256;
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_hangsAfter = TimeSpan.FromSeconds(10);
 
-    /// <summary>What the files said, because a large one takes many seeks.</summary>
-    private readonly ConcurrentDictionary<(string Path, long Length, DateTime Modified), Saved?> _known = [];
+    /// <summary>For so long after its start, <see cref="ReadFresh"/> waits for a scan.</summary>
+    private static readonly TimeSpan s_grace = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Returns when the newest complete snapshot of a cluster was begun, or null.</summary>
-    public DateTime? NewestSnapshot(long nowMs, UInt128 cluster) =>
-        NewestChain(nowMs, cluster) is { } chain ? DateTimeOffset.FromUnixTimeMilliseconds(chain.BeganMs).UtcDateTime : null;
+    private readonly Lock _gate = new();
+    private Task _scan = Task.CompletedTask;
+    private long? _began;
+    private (BackupState State, long At) _last = (BackupState.None, time.GetTimestamp());
 
-    /// <summary>It ignores files of other clusters, from the future, cut off, and behind a gap: they would hide that backups fail.</summary>
-    public BackupReport Read(long nowMs, UInt128 cluster)
+    /// <summary>Begins a scan if one is due.</summary>
+    public void Tick() => Begin(s_interval);
+
+    /// <summary>Returns the last result, with its present age.</summary>
+    public BackupState Read()
     {
+        lock (_gate)
+        {
+            var (state, report) = (_last.State, _last.State.Report);
+            var ageMs = report.TimeMs == 0 ? 0 : report.AgeMs + (ulong)time.GetElapsedTime(_last.At).TotalMilliseconds;
+            state = state with { Report = report with { AgeMs = ageMs } };
+            var running = _scan.IsCompleted ? TimeSpan.Zero : time.GetElapsedTime(_began!.Value);
+            return running < s_hangsAfter ? state : state.With(
+                $"the snapshot directory {directory} hangs: a scan has not finished for {SpokenDuration.Of(running)}",
+                "Check its disk or its mount. Until it answers, the node reports the restore point that it saw last.");
+        }
+    }
+
+    /// <summary>Like <see cref="Read"/>, but a working disk shows the save that has just ended.</summary>
+    public BackupState ReadFresh()
+    {
+        var (running, age) = Begin(TimeSpan.Zero);
+        if (age < s_grace) running.Wait(s_grace - age);
+        return Read();
+    }
+
+    /// <summary>Returns the latest scan, and the time since its start.</summary>
+    private (Task Scan, TimeSpan Age) Begin(TimeSpan interval)
+    {
+        lock (_gate)
+        {
+            var age = _began is { } began ? time.GetElapsedTime(began) : TimeSpan.MaxValue;
+            if (!_scan.IsCompleted || age < interval) return (_scan, age);
+            _began = time.GetTimestamp();
+            _scan = Task.Factory.StartNew(Scan, default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            return (_scan, TimeSpan.Zero);
+        }
+    }
+
+    private void Scan()
+    {
+        var (began, state) = (time.GetTimestamp(), BackupState.None);
         try
         {
-            if (NewestChain(nowMs, cluster) is not { } newest) return BackupReport.None;
-            var saved = newest.Increments.TakeWhile((file, at) => file.Number == at + 1 && file.TimeMs <= nowMs)
-                .Prepend(new ChainFile(newest.SnapshotPath, 0, newest.BeganMs)).Reverse().Select(Describe).FirstOrDefault(file => file is not null);
-            return saved is null ? BackupReport.None : new BackupReport(
-                (ulong)saved.TimeMs, (ulong)Math.Max(0, nowMs - saved.TimeMs), saved.IsInconsistent,
-                HasIncrements: newest.Increments.Count > 0 || File.Exists(Path.Combine(directory, SnapshotDirectory.LockName)));
+            state = scan();
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e)
         {
-            return BackupReport.None;
+            state = state.With($"the scan of {directory} has failed: {e.Message}",
+                "This is a bug in kvd: please report it.");
         }
-    }
 
-    private SnapshotChain? NewestChain(long nowMs, UInt128 cluster)
-    {
-        try
-        {
-            return !Directory.Exists(directory) ? null : SnapshotDirectory.Chains(directory).LastOrDefault(chain => chain.BeganMs <= nowMs
-                && Describe(new ChainFile(chain.SnapshotPath, 0, chain.BeganMs)) is { } saved && (saved.Cluster ?? cluster) == cluster);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
+        lock (_gate) _last = (state, began);
     }
-
-    /// <summary>Returns null if a file is missing or incomplete. One that the node may not read counts by its name.</summary>
-    private Saved? Describe(ChainFile file)
-    {
-        if (new FileInfo(file.Path) is not { Exists: true } info) return null;
-        if (_known.Count > MaxKnownFiles) _known.Clear();
-        return _known.GetOrAdd((file.Path, info.Length, info.LastWriteTimeUtc), _ =>
-        {
-            try
-            {
-                using var input = File.OpenRead(file.Path);
-                var reader = new SnapshotReader(input) { ReadsIncrements = true };
-                reader.SkipToEnd();
-                return new Saved(reader.End!.TimeMs, !reader.End.IsConsistent, reader.Head.ClusterId);
-            }
-            catch (Exception e) when (e is SnapshotException or UnauthorizedAccessException)
-            {
-                return e is SnapshotException ? null : new Saved(file.TimeMs, IsInconsistent: false, Cluster: null);
-            }
-        });
-    }
-
-    private sealed record Saved(long TimeMs, bool IsInconsistent, UInt128? Cluster);
 }

@@ -11,6 +11,12 @@ internal sealed record ChainFile(string Path, int Number, long TimeMs)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z.increment'";
 
+    /// <summary>The range of offsets that covers any file.</summary>
+    public static (long From, long To) AllBytes => (0, long.MaxValue);
+
+    /// <summary>The size, or 0 if the file has vanished.</summary>
+    public long Bytes => new FileInfo(Path) is { Exists: true } info ? info.Length : 0;
+
     /// <summary>Returns the name of an increment, such as `000012-20261228T143100.412Z.increment`.</summary>
     public static string NameOf(int number, long timeMs) =>
         $"{number:d6}-{DateTimeOffset.FromUnixTimeMilliseconds(timeMs).ToString(TimeFormat, CultureInfo.InvariantCulture)}";
@@ -23,18 +29,25 @@ internal sealed record ChainFile(string Path, int Number, long TimeMs)
             ? new(path, number, time.ToUnixTimeMilliseconds())
             : null;
 
-    /// <summary>Reads the head and the end of a file. Returns null if that fails.</summary>
-    /// <param name="checksAll">Whether it also verifies the checksums of the records.</param>
-    public static SnapshotReader? TryRead(string path, out string problem, bool checksAll = false)
+    /// <summary>Reads the head and the end of a file.</summary>
+    /// <param name="verified">The offsets between which it also verifies the checksums of the records.</param>
+    /// <exception cref="IOException">The file is missing, corrupt or incomplete.</exception>
+    /// <exception cref="UnauthorizedAccessException">This process may not read it.</exception>
+    public static SnapshotReader Read(string path, (long From, long To) verified)
+    {
+        using var file = InputFile.OpenRead(path);
+        var reader = new SnapshotReader(file) { ReadsIncrements = true, Verified = verified };
+        reader.SkipToEnd();
+        return reader;
+    }
+
+    /// <summary>Like <see cref="Read"/>, but returns null if that fails.</summary>
+    public static SnapshotReader? TryRead(string path, out string problem, (long From, long To) verified = default)
     {
         problem = "";
         try
         {
-            using var file = InputFile.OpenRead(path);
-            var reader = new SnapshotReader(file) { ReadsIncrements = true };
-            while (checksAll && reader.End is null) reader.MoveNext();
-            reader.SkipToEnd();
-            return reader;
+            return Read(path, verified);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -51,6 +51,9 @@ internal sealed partial class CompleteFile : IDisposable
     /// <summary>How much of the disk stays free.</summary>
     public long SpaceForOthersBytes { get; private set; }
 
+    /// <summary>Whether less than that is free, so that only a small file can be completed.</summary>
+    public bool IsSpaceLow => new DriveInfo(Path.GetDirectoryName(_path)!).AvailableFreeSpace < SpaceForOthersBytes;
+
     /// <summary>Deletes a file that was not completed, unless another process is writing it.</summary>
     /// <exception cref="UnauthorizedAccessException">This process may not.</exception>
     public static void DeleteAbandoned(string part)
@@ -85,7 +88,7 @@ internal sealed partial class CompleteFile : IDisposable
     {
         if (Stream.Position < _nextCheck) return;
         _nextCheck = Stream.Position + BytesPerCheck;
-        if (new DriveInfo(Path.GetDirectoryName(_path)!).AvailableFreeSpace >= SpaceForOthersBytes) return;
+        if (!IsSpaceLow) return;
         throw new IOException(
             $"the disk of '{Path.GetDirectoryName(_path)}' has less than {HumanText.Bytes((ulong)SpaceForOthersBytes)} left, "
             + "which a node or the next snapshot may need: free some space, or choose another disk");

@@ -1,3 +1,5 @@
+using System.Numerics;
+
 namespace KvStore.Daemon.Backup;
 
 /// <summary>The files `kvd-TIME.snapshot` and `kvd-TIME.increments/*`. It lists them once.</summary>
@@ -5,6 +7,9 @@ namespace KvStore.Daemon.Backup;
 internal sealed class SnapshotChain(string snapshotPath)
 {
     public const string DirectorySuffix = ".increments";
+
+    /// <summary>A hard disk reads this in under a second. One slice a minute covers 64 GiB in a day.</summary>
+    private const long SliceBytes = 64L << 20;
 
     public string SnapshotPath => snapshotPath;
 
@@ -22,6 +27,9 @@ internal sealed class SnapshotChain(string snapshotPath)
         : [.. Directory.EnumerateFiles(IncrementsPath).Select(ChainFile.Increment).OfType<ChainFile>()
             .OrderBy(file => (file.Number, file.TimeMs))];
 
+    /// <summary>The snapshot, with the time in its name, and the increments.</summary>
+    public IEnumerable<ChainFile> Files => Increments.Prepend(new ChainFile(snapshotPath, 0, BeganMs));
+
     /// <summary>The last file before a number that is missing or repeated.</summary>
     public ChainFile LastInOrder => Increments.TakeWhile((file, at) => file.Number == at + 1).LastOrDefault() ?? Snapshot;
 
@@ -33,19 +41,55 @@ internal sealed class SnapshotChain(string snapshotPath)
         : file.Number > expected ? $"increment {expected} is missing in {Path.GetDirectoryName(file.Path)}"
         : $"two hosts have each saved an increment {file.Number} into {Path.GetDirectoryName(file.Path)}";
 
-    /// <summary>Returns the chain to which the path of an increment belongs.</summary>
-    public static SnapshotChain Of(ChainFile increment) =>
-        new(Path.ChangeExtension(Path.GetDirectoryName(Path.GetFullPath(increment.Path))!, SnapshotDirectory.Suffix));
+    public static string ProblemOf(ChainFile file, Exception failure) =>
+        failure is FileNotFoundException ? $"{file.Path} is missing" : $"{file.Path}: {failure.Message}";
 
     /// <summary>
-    /// Verifies the last file, and those that were modified after it was written. Each other one was verified when it
-    /// was the last. Returns the first problem, or null.
+    /// Returns the chain to which the path of an increment belongs. Null if its folder is of no chain.
     /// </summary>
-    public string? VerifyModified()
+    public static SnapshotChain? Of(ChainFile increment)
     {
-        var since = File.GetLastWriteTimeUtc(LastInOrder.Path);
-        foreach (var path in Increments.Select(file => file.Path).Prepend(snapshotPath))
-            if (File.GetLastWriteTimeUtc(path) >= since && ChainFile.TryRead(path, out var problem, checksAll: true) is null) return problem;
+        var folder = Path.GetDirectoryName(Path.GetFullPath(increment.Path))!;
+        return Path.GetExtension(folder) == DirectorySuffix
+            ? new(Path.ChangeExtension(folder, SnapshotDirectory.Suffix)) : null;
+    }
+
+    /// <summary>Returns the restore points before the first problem, oldest first, and that problem or null.</summary>
+    public (List<FileSummary> Points, string? Problem) Inspect(Func<ChainFile, FileSummary> read)
+    {
+        var points = new List<FileSummary>();
+        foreach (var file in Files)
+        {
+            if (ProblemOf(file, expected: points.Count) is { } gap) return (points, gap);
+            var summary = read(file);
+            if (summary.Failure is { } failure) return (points, ProblemOf(file, failure));
+            var isRenamed = file.Number > 0 && summary.TimeMs != file.TimeMs;
+            if (isRenamed || !Follows(summary, points.LastOrDefault()))
+                return (points, $"{file.Path} does not belong to its chain");
+            points.Add(summary);
+        }
+
+        return (points, null);
+    }
+
+    /// <summary>
+    /// Verifies one slice of the chain's bytes, and the suspect files. Consecutive turns cover the whole chain, also
+    /// while it grows, because the number of slices changes only when it doubles. Returns the first bad file, or null.
+    /// </summary>
+    public (ChainFile File, Exception Failure)? FindCorrupt(
+        long turn, Predicate<string> isSuspect, long sliceBytes = SliceBytes)
+    {
+        var files = Files.Select(file => (File: file, file.Bytes)).ToList();
+        var slices = (long)BitOperations.RoundUpToPowerOf2((ulong)(files.Sum(entry => entry.Bytes) / sliceBytes) + 1);
+        var from = turn % slices * sliceBytes;
+        foreach (var (file, bytes) in files)
+        {
+            var (start, end) = isSuspect(file.Path) ? ChainFile.AllBytes : (from, from + sliceBytes);
+            from -= bytes;
+            if (start > bytes || end <= 0) continue;
+            if (FileSummary.Read(file, (start, end)).Failure is { } failure) return (file, failure);
+        }
+
         return null;
     }
 
@@ -53,7 +97,15 @@ internal sealed class SnapshotChain(string snapshotPath)
     public ChainFile? At(long timeMs) => BeganMs > timeMs ? null
         : Increments.LastOrDefault(file => file.TimeMs <= timeMs) ?? (Snapshot.TimeMs <= timeMs ? Snapshot : null);
 
+    /// <summary>Returns the oldest file that is after a time, or null.</summary>
+    public ChainFile? After(long timeMs) =>
+        At(timeMs) is null ? Snapshot : Increments.FirstOrDefault(file => file.TimeMs > timeMs);
+
     /// <summary>Returns the increments that a restore point needs.</summary>
     public ChainFile[] Through(ChainFile point) =>
         point.Number == 0 ? [] : [.. Increments.Where(file => file.Number < point.Number), point];
+
+    /// <summary>A file that counts by its name has no id.</summary>
+    private static bool Follows(FileSummary file, FileSummary? previous) =>
+        file.Id is null || previous is { Id: null } || file.Previous == previous?.Id;
 }

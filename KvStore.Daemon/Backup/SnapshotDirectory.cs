@@ -10,7 +10,7 @@ internal static partial class SnapshotDirectory
 {
     public const string Suffix = ".snapshot";
 
-    /// <summary>The file that `save --incremental` locks. It stays, and so shows that increments are expected.</summary>
+    /// <summary>The file of <see cref="IncrementLock"/>. It stays, and so shows that increments are expected.</summary>
     public const string LockName = ".increments.lock";
 
     private const string Prefix = "kvd-";
@@ -26,7 +26,12 @@ internal static partial class SnapshotDirectory
             .Select(time => new SnapshotChain(Path.Combine(directory, NameAt(time)))
             {
                 BeganMs = new DateTimeOffset(time).ToUnixTimeMilliseconds(),
-            })];
+            })
+            .Where(chain => File.Exists(chain.SnapshotPath) || chain.Increments.Count > 0)];
+
+    /// <summary>Whether a path has a name that `save` gives to a file of a chain.</summary>
+    public static bool IsChainFile(string path) =>
+        TimeOf(Path.GetFileName(path)) is not null || ChainFile.Increment(path) is not null;
 
     /// <summary>Returns the newest snapshot beside this one that another cluster has saved, or null. That cluster may be the one to restore.</summary>
     public static string? NewestOfAnotherCluster(string snapshot) => ClusterOf(snapshot, warn: _ => { }) is not { } cluster
@@ -44,39 +49,8 @@ internal static partial class SnapshotDirectory
             if (Leftover().IsMatch(Path.GetFileName(path))) Delete(path, CompleteFile.DeleteAbandoned, warn);
     }
 
-    /// <summary>
-    /// Deletes the oldest snapshots of a cluster with their increments. Those of other clusters stay: they may be all that
-    /// is left of a lost one. Those with a later time than the new one stay too, and do not count: either clock may be the wrong one.
-    /// </summary>
-    /// <param name="newest">The file that was just written.</param>
-    /// <param name="clusterId">The cluster whose snapshots are pruned.</param>
-    /// <param name="keep">The number of intact snapshots to keep, including the new one.</param>
-    /// <param name="warn">Gets what cannot be deleted, and why.</param>
-    public static void Thin(string newest, UInt128 clusterId, int keep, Action<string> warn)
-    {
-        var name = Path.GetFileName(newest);
-        var older = Directory.GetFiles(Path.GetDirectoryName(newest)!)
-            .Where(path => Path.GetFileName(path) != name && TimeOf(Path.GetFileName(path)) is not null && ClusterOf(path, warn) == clusterId)
-            .OrderByDescending(path => TimeOf(Path.GetFileName(path))).ToList();
-        older.RemoveAll(path => TimeOf(Path.GetFileName(path)) > TimeOf(name));
-        if (older.Count < keep) return;
-        foreach (var path in older)
-        {
-            if (keep == 1) Delete(path, DeleteChain, warn);
-            else if (ChainFile.TryRead(path, out var problem, checksAll: true) is not null) keep--;
-            else warn($"kvctl: {problem}. It does not count towards --keep");
-        }
-    }
-
-    /// <summary>The snapshot goes last, so that the next run finds what an interrupted one has left.</summary>
-    private static void DeleteChain(string snapshot)
-    {
-        var increments = new SnapshotChain(snapshot).IncrementsPath;
-        if (Directory.Exists(increments)) Directory.Delete(increments, recursive: true);
-        File.Delete(snapshot);
-    }
-
-    private static void Delete(string path, Action<string> delete, Action<string> warn)
+    /// <summary>Turns a failure to delete into a warning.</summary>
+    public static void Delete(string path, Action<string> delete, Action<string> warn)
     {
         try
         {
@@ -88,13 +62,18 @@ internal static partial class SnapshotDirectory
         }
     }
 
-    /// <summary>Returns the cluster of a snapshot, or null if the file is unreadable. Such a file is never deleted, so the operator gets a warning.</summary>
-    public static UInt128? ClusterOf(string path, Action<string> warn)
+    /// <inheritdoc cref="HeadOf"/>
+    public static UInt128? ClusterOf(string path, Action<string> warn) => HeadOf(path, warn)?.ClusterId;
+
+    /// <summary>
+    /// Returns null if the file is unreadable. Such a file is never deleted, so the operator gets a warning.
+    /// </summary>
+    public static SnapshotHead? HeadOf(string path, Action<string> warn)
     {
         try
         {
             using var file = InputFile.OpenRead(path);
-            return new SnapshotReader(file).Head.ClusterId;
+            return new SnapshotReader(file).Head;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -122,6 +122,7 @@ internal static class DevCommand
             {
                 [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
                 [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
+                [Settings.Snapshots.EnvironmentVariable] = Path.GetFullPath(Path.Combine(directory, "snapshots")),
                 [Settings.Etcd.EnvironmentVariable] = $"{etcd}",
                 [Settings.OtlpEndpoint.EnvironmentVariable] = Environment.GetEnvironmentVariable(Settings.OtlpEndpoint.EnvironmentVariable) ?? "",
             },

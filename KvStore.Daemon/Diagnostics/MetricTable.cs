@@ -94,8 +94,12 @@ internal static class MetricTable
             s => s.Counters.GcHorizonAgeNs / 1e9),
         Gauge("kvd_snapshot_newest_timestamp_seconds", "Start time of the newest nightly snapshot on this host, since the Unix epoch.",
             s => (s.NewestSnapshot - DateTime.UnixEpoch)?.TotalSeconds),
-        Gauge("kvd_restore_point_newest_timestamp_seconds", "Time of the newest restore point, since the Unix epoch. Only on a host with increments.",
+        Gauge("kvd_restore_point_newest_timestamp_seconds",
+            "Time of the newest usable restore point, since the Unix epoch, or 0. Only on a host with increments.",
             s => s.Backup.HasIncrements ? s.Backup.TimeMs / 1000.0 : null),
+        Gauge("kvd_backup_problem",
+            "1 if this host's restore points are missing, corrupt, unreadable or dated in the future.",
+            s => s.Backup.Problem.Length > 0 ? 1 : 0),
     ];
 
     private static SampledMetric[] Clients =>

@@ -1,4 +1,3 @@
-using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Hosting.Legacy;
 using KvStore.Protocol.Messages;
@@ -26,8 +25,7 @@ internal static class HostStatus
             BuildVersion = BuildInfo.Version,
         };
         if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
-        report = report with { Backup = host.Overview.ReadBackup(report.ClusterId) };
-        return host.Overview.NewestSnapshot(report.ClusterId) is { } begun
-            ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
+        var backup = host.Backups.ReadFresh();
+        return report with { Backup = backup.Report, NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0) };
     }
 }

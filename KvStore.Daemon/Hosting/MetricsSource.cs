@@ -11,6 +11,7 @@ internal static class MetricsSource
         // The earlier totals are read first, so that a node that closes meanwhile is not counted twice.
         var earlier = host.FormerTotals;
         var sample = host.Node is { } node ? NodeSample.Of(node, clock) : NodeSample.None;
+        var backup = host.Backups.Read();
         return sample with
         {
             Totals = earlier + sample.Totals,
@@ -19,6 +20,8 @@ internal static class MetricsSource
             FramesSent = host.FramesSent,
             AccessRefusals = host.AccessRefusals,
             Tokens = [.. host.Activity.Counts],
+            Backup = backup.Report,
+            NewestSnapshot = backup.SnapshotMs is { } beganMs ? DateTime.UnixEpoch.AddMilliseconds(beganMs) : null,
         };
     }
 }

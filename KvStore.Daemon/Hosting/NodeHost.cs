@@ -100,7 +100,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
         _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, platform, _log);
-        Overview = new OverviewSource(config, () => Node, _metrics, _clock);
+        var scan = new BackupScan(config.SnapshotDirectory);
+        Backups = new BackupMonitor(config.SnapshotDirectory, () => ScanBackups(scan), TimeProvider.System);
+        Overview = new OverviewSource(config, () => Node, _metrics, Backups, _clock);
         _secondTimer = WholeSeconds.Every(Tick);
     }
 
@@ -109,6 +111,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public string Name => _config.NodeName;
 
     public OverviewSource Overview { get; }
+
+    public BackupMonitor Backups { get; }
 
     public ClientActivity Activity { get; }
 
@@ -154,12 +158,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var pages = HttpRoutes.Of(this, _metrics);
         _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
             HttpEndpoint.Start(address, pages, _log, hosts: HttpRoutes.HostsOf(this, _config)));
-        _metrics.ReadSamplesFrom(() =>
-            MetricsSource.Of(this, _clock) with
-            {
-                NewestSnapshot = Overview.NewestSnapshot(Lifecycle.ClusterId),
-                Backup = Overview.ReadBackup(Lifecycle.ClusterId),
-            });
+        _metrics.ReadSamplesFrom(() => MetricsSource.Of(this, _clock));
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
         var isMember = Lifecycle.TryFindSelf();
@@ -345,7 +344,14 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     {
         Activity.Sampler.Tick();
         if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TimeMs);
+        Backups.Tick();
+        if (Node is { } node) node.Coordinator.Health.Backup = Backups.Read().Report;
     }
+
+    /// <summary>The cluster's clock dates the files, so this host's may be wrong.</summary>
+    private BackupState ScanBackups(BackupScan scan) => Lifecycle.ClusterId == 0
+        ? BackupState.None
+        : scan.Read(Node?.Coordinator.Health.WallMs ?? _clock.WallMs, Lifecycle.ClusterId);
 
     private void Serve(in RequestFrame request)
     {

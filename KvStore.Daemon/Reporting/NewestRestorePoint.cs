@@ -8,9 +8,6 @@ internal sealed record NewestRestorePoint(string Node, BackupReport Report)
 {
     public TimeSpan Age => TimeSpan.FromMilliseconds(Report.AgeMs);
 
-    /// <summary>Whether increments are expected, and have stopped.</summary>
-    public bool IsLate => Report.HasIncrements && Age > TimeSpan.FromMinutes(10);
-
     public string Sentence =>
         $"The newest restore point is {SpokenDuration.Of(Age)} old, on {Node}{(Report.IsInconsistent ? ", and not consistent" : "")}";
 

@@ -37,6 +37,7 @@ internal static class StatusDocument
             .Moment("restore_point", (long?)point?.Report.TimeMs)
             .Number("restore_point_age_ms", (long?)point?.Report.AgeMs)
             .Text("restore_point_node", point?.Node)
+            .Texts("backup_problems", BackupProblem.Of(cluster).Select(problem => problem.What))
             .List("nodes", cluster.Members, (item, member) => WriteMember(item, member, owns[member.Member.Node]))
             .Texts("operations", OpenOperations(cluster).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
     }
@@ -48,7 +49,8 @@ internal static class StatusDocument
         var table = new TextTable("NODE", "STATE", "PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW").Right("PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW");
         foreach (var member in cluster.Members.OrderBy(member => member.Member.Name, NameOrder.Instance)) table.Add(Row(member));
         table.AppendTo(text);
-        if (NewestRestorePoint.Of(cluster) is { } point) text.Append('\n').Append(HumanText.Wrap($"{point.Sentence}."));
+        if (NewestRestorePoint.Of(cluster) is { } point && !BackupProblem.Mention(cluster, point))
+            text.Append('\n').Append(HumanText.Wrap($"{point.Sentence}."));
         AppendOperations(text, cluster);
         foreach (var remark in Remarks(cluster)) text.Append('\n').Append(HumanText.Wrap(remark));
         return text.ToString();
@@ -80,9 +82,12 @@ internal static class StatusDocument
         new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
         new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
         new("shared_hosts", Shape.List(Shape.Text), "human-readable: the hosts with so many nodes that their failure costs a quorum"),
-        new("restore_point", Shape.Moment.OrNull(), "time of the newest snapshot or increment on a reachable node's host; null if there is none"),
+        new("restore_point", Shape.Moment.OrNull(),
+            "time of the newest usable restore point on a reachable node's host; null if there is none"),
         new("restore_point_age_ms", Shape.Integer.OrNull(), "its age"),
         new("restore_point_node", Shape.Text.OrNull(), "the node whose host has it"),
+        new("backup_problems", Shape.List(Shape.Text),
+            "human-readable: restore points that are missing, late or unusable"),
         new("nodes", Shape.List(Shape.Object(MemberFields())), "the members"),
         new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
     ];
@@ -119,6 +124,7 @@ internal static class StatusDocument
             yield return (0, $"Tombstones are kept for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), "
                 + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.");
         if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return (0, upgrade);
+        foreach (var problem in BackupProblem.Of(cluster)) yield return (0, $"{problem.What}. {problem.Advice}");
         if (cluster.Advice.Length > 0) yield return (int.MaxValue, cluster.Advice);
         foreach (var member in cluster.Members)
         {

@@ -40,6 +40,9 @@ public sealed class SnapshotReader
     /// <summary>Without this, an increment is refused, because the caller would take it for all records.</summary>
     internal bool ReadsIncrements { get; init; }
 
+    /// <summary><see cref="SkipToEnd"/> checks the checksums of the blocks that begin within these offsets.</summary>
+    internal (long From, long To) Verified { get; init; }
+
     /// <summary>How many bytes of the file have been read.</summary>
     public long Position { get; private set; }
 
@@ -112,7 +115,8 @@ public sealed class SnapshotReader
         var kind = (SnapshotBlockKind)head[12];
         if (length > SnapshotBlock.MaxBodyBytes) throw Corrupt($"a block has {length} bytes");
         _bodyBytes = (int)length;
-        var isPassed = mayPass && kind == SnapshotBlockKind.Records;
+        var isVerified = Position >= Verified.From && Position < Verified.To;
+        var isPassed = mayPass && kind == SnapshotBlockKind.Records && !isVerified;
         if (isPassed) Pass(length);
         else ReadBody(checksum);
         _checksum = checksum;

@@ -248,3 +248,31 @@ tests:
             exp_annotations:
               summary: The newest restore point of kvd is 15m 0s old
               action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+
+  - name: no increment ever succeeds
+    interval: 1m
+    input_series:
+      # The test begins at the Unix epoch, so this stands for 0.
+      - series: kvd_restore_point_newest_timestamp_seconds{job="kvd", instance="a"}
+        values: -1800000000x20
+      - series: kvd_backup_problem{job="kvd", instance="a"}
+        values: 1x20
+      - series: kvd_backup_problem{job="kvd", instance="b"}
+        values: 1x2 0x18
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: KvdBackupUnusable
+      - eval_time: 15m
+        alertname: KvdBackupUnusable
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd, instance: a }
+            exp_annotations:
+              summary: Restore points on a are missing or cannot be used
+              action: "'sudo kvctl cluster status' names the problem, and says what to do."
+      - eval_time: 15m
+        alertname: KvdRestorePointOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: kvd has no restore point
+              action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."

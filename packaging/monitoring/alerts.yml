@@ -112,5 +112,18 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "The newest restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          # Without a restore point, the metric is 0, and the age is that of the Unix epoch.
+          summary: >-
+            {{ if gt $value 1e9 }}{{ $labels.job }} has no restore point
+            {{- else }}The newest restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old{{ end }}
           action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+
+      # The next increment replaces a broken chain, and the first snapshot takes a while.
+      - alert: KvdBackupUnusable
+        expr: kvd_backup_problem > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Restore points on {{ $labels.instance }} are missing or cannot be used"
+          action: "'sudo kvctl cluster status' names the problem, and says what to do."

@@ -34,19 +34,7 @@ internal static class Diagnosis
         if (cluster.Level != HealthLevel.Healthy)
             yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
         if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
-        if (SnapshotAge.Of(cluster, now) is var age && (age is null || age > s_latestSnapshot))
-            yield return new(
-                Capital(SnapshotAge.Describe(age)),
-                age is not null ? "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one."
-                : cluster.Members.All(member => member.Status is not null)
-                    ? "Replication does not protect against accidental deletes. Unless another host saves snapshots, "
-                        + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
-                    : "Check again when all nodes are back: the unreachable ones may have snapshots.");
-        var point = NewestRestorePoint.Of(cluster);
-        if (point is { IsLate: true })
-            yield return new(point.Sentence, "On that host, 'sudo journalctl -u kvd-snapshot-incremental' says why there is no newer one.");
-        else if (point is { Report.IsInconsistent: true })
-            yield return new(point.Sentence, "It may have a write without an earlier one. Save another snapshot: if that is not consistent, it says why.");
+        foreach (var finding in OfBackups(cluster, now)) yield return finding;
         foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
         if (cluster.Topology.Restore.IsRunning) yield return new(StatusDocument.Restoring, StatusDocument.RestoringAdvice);
         foreach (var host in SharedHosts.Of(cluster.Topology))
@@ -133,6 +121,30 @@ internal static class Diagnosis
             yield return new(
                 $"kvd may open only {HumanText.Count(node.MaxFiles)} files, and so accepts fewer clients",
                 $"Run 'sudo systemctl edit {host.Unit}', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
+    }
+
+    private static IEnumerable<DoctorFinding> OfBackups(ClusterHealth cluster, DateTimeOffset now)
+    {
+        var problems = BackupProblem.Of(cluster).ToList();
+        var age = SnapshotAge.Of(cluster, now);
+        if (age > s_latestSnapshot)
+            yield return new(
+                Capital(SnapshotAge.Describe(age)),
+                "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one.");
+        if (age is null && problems.Count == 0)
+            yield return new(
+                Capital(SnapshotAge.Describe(age)),
+                cluster.Members.All(member => member.Status is not null)
+                    ? "Replication does not protect against accidental deletes. Unless another host saves snapshots, "
+                        + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
+                    : "Check again when all nodes are back: the unreachable ones may have snapshots.");
+        foreach (var problem in problems) yield return new(problem.What, problem.Advice);
+        if (NewestRestorePoint.Of(cluster) is { Report.IsInconsistent: true } point
+            && !BackupProblem.Mention(cluster, point))
+            yield return new(
+                point.Sentence,
+                "It may have a write without an earlier one. "
+                + "Save another snapshot: if that is not consistent, it says why.");
     }
 
     private static IEnumerable<DoctorFinding> Of(MemberHealth member, StatusReply status)

@@ -25,8 +25,9 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
         var age = SnapshotAge.Of(cluster, now);
         var isLate = snapshotAge is { } most && (age is null || age > most);
         var sentence = isLate ? $"{cluster.Sentence}; {SnapshotAge.Describe(age)}" : cluster.Sentence;
-        if (NewestRestorePoint.Of(cluster) is { IsLate: true } point) (isLate, sentence) = (true, $"{sentence}. {point.Sentence}");
-        return new MonitoringState(isLate || cluster.ExpiresLate ? Math.Max(code, Warning) : code, sentence, PerformanceDataOf(cluster, age, snapshotAge));
+        var problems = BackupProblem.Of(cluster).Select(problem => problem.What).ToList();
+        if (isLate || problems.Count > 0 || cluster.ExpiresLate) code = Math.Max(code, Warning);
+        return new(code, string.Join(". ", problems.Prepend(sentence)), PerformanceDataOf(cluster, age, snapshotAge));
     }
 
     /// <summary>Returns the state for a cluster whose status could not be fetched.</summary>

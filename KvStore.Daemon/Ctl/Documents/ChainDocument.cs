@@ -15,16 +15,10 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
 
     public static ChainDocument Of(SnapshotChain chain)
     {
-        var bytes = chain.Increments.Sum(file => new FileInfo(file.Path).Length);
-        if (ChainFile.TryRead(chain.SnapshotPath, out var problem) is not { } snapshot)
-            return new(chain.SnapshotPath, null, bytes, [], problem);
-        long[] timesMs =
-        [
-            snapshot.End!.TimeMs,
-            .. chain.Increments.TakeWhile((file, at) => file.Number == at + 1 && ChainFile.TryRead(file.Path, out problem) is not null)
-                .Select(file => file.TimeMs),
-        ];
-        return new(chain.SnapshotPath, snapshot.Head.ClusterId, bytes + snapshot.Position, timesMs, problem is "" ? chain.Problem : problem);
+        var (points, problem) = chain.Inspect(FileSummary.Of);
+        long[] timesMs = [.. points.Select(point => point.TimeMs)];
+        var bytes = chain.Files.Sum(file => file.Bytes);
+        return new(chain.SnapshotPath, points.FirstOrDefault()?.Cluster, bytes, timesMs, problem);
     }
 
     public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
@@ -58,6 +52,7 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
             new("file_bytes", Shape.Wide, "size of all files"),
             new("restore_points", Shape.List(Shape.Moment), "times for --at, oldest first, up to the first problem"),
             new("longest_gap_ms", Shape.Integer, "longest time between two of them"),
-            new("problem", Shape.Text.OrNull(), "human-readable: the first file that is missing or incomplete; null if there is none"),
+            new("problem", Shape.Text.OrNull(),
+                "human-readable: the first file that cannot be used; null if there is none"),
         ]);
 }

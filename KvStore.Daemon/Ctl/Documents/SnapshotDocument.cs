@@ -1,3 +1,4 @@
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
@@ -20,6 +21,9 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
 
     public SnapshotTally Tally { get; init; } = End.Tally;
 
+    /// <summary>The chains that --keep has deleted after the save.</summary>
+    public IReadOnlyList<DeletedChain> Deleted { get; init; } = [];
+
     private int FullPartitions => End.Partitions.Count(partition => !partition.IsIncremental);
 
     public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
@@ -41,7 +45,8 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
         .Number("pause_us", End.PauseUs)
         .Flag("incremental", IsIncrement)
         .Number("full_partitions", FullPartitions)
-        .Number("increments", Increments);
+        .Number("increments", Increments)
+        .Texts("deleted_snapshots", Deleted.Select(chain => chain.Snapshot));
 
     /// <summary>An increment takes two lines, because a timer logs one each minute.</summary>
     public string Text(bool withPause = false)
@@ -59,7 +64,7 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
               records   {records}{expiring}
               tokens    {Tokens?.Tokens.Count ?? 0}
               size      {HumanText.Bytes(Tally.Bytes)} of keys and values, {size} in {(Increments > 0 ? $"{Increments + 1} files" : "the file")}
-            {moment}
+            {moment}{string.Concat(Deleted.Select(Describe))}
             """;
     }
 
@@ -85,5 +90,15 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
             new("incremental", Shape.Flag, "whether this is one increment, so that the counts and the digest are of its changes"),
             new("full_partitions", Shape.Integer, "number of partitions of which the file has all records"),
             new("increments", Shape.Integer, "number of increments that were verified with their snapshot; the counts and sizes are of all"),
+            new("deleted_snapshots", Shape.List(Shape.Text),
+                "paths of the snapshots that --keep has deleted with their increments"),
         ]);
+
+    private static string Describe(DeletedChain chain) =>
+        $"Deleted {RawArguments.Printable(chain.Snapshot)}" + chain.Increments switch
+        {
+            0 => ".\n",
+            1 => " and 1 increment.\n",
+            var count => $" and {HumanText.Count(count)} increments.\n",
+        };
 }

@@ -1,6 +1,7 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 
@@ -8,7 +9,6 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 internal sealed class DirectorySave(string directory, SnapshotSave save, CtlContext context)
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-    private const int WouldBlockError = 11;
 
     private string NameNow => SnapshotDirectory.NameAt(DateTime.UnixEpoch.AddMilliseconds(save.Clock.NowMs));
 
@@ -30,18 +30,25 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
     /// <summary>Continues the cluster's newest chain. If that is not possible, it begins a new one.</summary>
     public async Task<SnapshotDocument> IncrementAsync()
     {
-        await using var held = TakeLock();
+        await using var held = IncrementLock.TryTake(directory) ?? throw new IOException(
+            $"another command is saving an increment into '{directory}': "
+            + "wait for it, and give each host a directory of its own");
         var chain = SnapshotDirectory.Chains(directory)
+            .Where(chain => !save.Clock.IsBehindLog || chain.BeganMs <= save.Clock.NowMs)
             .LastOrDefault(chain => SnapshotDirectory.ClusterOf(chain.SnapshotPath, warn: _ => { }) == save.Topology.ClusterId);
-        if (chain is null) return await InsteadAsync($"'{directory}' has no snapshot of this cluster", spareBytes: null);
+        var until = save.Clock.IsBehindLog ? " up to the present time" : "";
+        if (chain is null) return await InsteadAsync($"'{directory}' has no snapshot of this cluster{until}", null);
 
         // The nightly snapshot needs this space before it can delete old chains.
         var spareBytes = 2 * new FileInfo(chain.SnapshotPath).Length;
         var last = chain.LastInOrder;
-        RequireLater(Math.Min(save.Clock.HostMs, save.Clock.NowMs), last);
-        if ((chain.Problem ?? chain.VerifyModified()) is { } broken) return await InsteadAsync(broken, spareBytes);
+        if (save.Clock.IsBehindLog && last.TimeMs > save.Clock.NowMs)
+            return await InsteadAsync($"the nodes' clocks have gone back since {last.Path}", spareBytes);
+        RequireLater(save.Clock.NowMs, last);
+        if ((Verify(chain, last) ?? chain.Inspect(FileSummary.Of).Problem) is { } broken)
+            return await InsteadAsync(broken, spareBytes);
         if (ChainFile.TryRead(last.Path, out var problem) is not { } previous) return await InsteadAsync(problem, spareBytes);
-        if (previous.End!.TimeMs != last.TimeMs || previous.End.Partitions.Count != save.Topology.PartitionCount)
+        if (previous.End!.Partitions.Count != save.Topology.PartitionCount)
             return await InsteadAsync($"{last.Path} does not belong to its chain", spareBytes);
 
         Directory.CreateDirectory(chain.IncrementsPath, OwnerOnly | UnixFileMode.UserExecute);
@@ -60,39 +67,31 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
     /// </summary>
     private static CompleteFile Create(string path) => new(Path.ChangeExtension(path, $"{Random.Shared.NextInt64():x16}"));
 
+    /// <summary>
+    /// Verifies the last file, those modified after it, and a slice of the rest. Returns a problem, or null.
+    /// </summary>
+    private static string? Verify(SnapshotChain chain, ChainFile last)
+    {
+        var since = File.GetLastWriteTimeUtc(last.Path);
+        if (chain.FindCorrupt(last.Number, IsSuspect) is not var (file, failure)) return null;
+        if (failure is SnapshotException) CorruptionMark.Update(file.Path, isCorrupt: true);
+        return SnapshotChain.ProblemOf(file, failure);
+
+        bool IsSuspect(string path) => File.GetLastWriteTimeUtc(path) >= since;
+    }
+
     /// <summary>With times out of order, --at would choose a restore point that has later writes.</summary>
     private static void RequireLater(long nowMs, ChainFile last)
     {
         if (nowMs >= last.TimeMs) return;
         throw new IOException(
-            $"this host's clock says {DocumentWriter.MomentText(nowMs)}, which is before the last restore point, {last.Path}. "
-            + "Correct the clock. If it is right, move the files with later times out of the directory");
+            $"the time is {DocumentWriter.MomentText(nowMs)}, which is before the last restore point, {last.Path}. "
+            + "Correct the clocks. If they are right, move the files with later times out of the directory");
     }
 
     private Task<SnapshotDocument> InsteadAsync(string reason, long? spareBytes)
     {
         context.Say($"kvctl: {reason}, so a full snapshot begins a new chain");
         return SnapshotAsync(spareBytes);
-    }
-
-    private FileStream TakeLock()
-    {
-        var path = Path.Combine(directory, SnapshotDirectory.LockName);
-        if (new FileInfo(path).LinkTarget is not null) throw new IOException($"'{path}' is a symbolic link: delete it");
-        try
-        {
-            return new FileStream(path, new FileStreamOptions
-            {
-                Mode = FileMode.OpenOrCreate,
-                Access = FileAccess.Write,
-                Share = FileShare.None,
-                UnixCreateMode = OwnerOnly,
-            });
-        }
-        catch (IOException e) when (e.HResult == WouldBlockError)
-        {
-            throw new IOException(
-                $"another command is saving an increment into '{directory}': wait for it, and give each host a directory of its own", e);
-        }
     }
 }

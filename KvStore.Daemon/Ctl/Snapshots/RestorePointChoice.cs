@@ -10,7 +10,11 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// <param name="clock">Null if no cluster is there to correct this host's clock.</param>
 internal sealed class RestorePointChoice(string directory, string? at, BackupClock? clock, CtlContext context)
 {
+    private const long MinuteMs = 60_000;
+
     private readonly DateTimeOffset _now = clock is null ? context.Streams.Time.GetUtcNow() : DateTimeOffset.FromUnixTimeMilliseconds(clock.NowMs);
+
+    private long NowMs => clock?.NowMs ?? context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
 
     private bool IsLatest => at?.Trim() is null or RestoreTime.Latest;
 
@@ -21,17 +25,24 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
     {
         var timeMs = ReadTime();
         var chains = SnapshotPath.ChainsIn(directory);
+        var strays = StrayIncrement.In(directory, chains);
+        if (strays.Length > 0) context.Say($"kvctl: {StrayIncrement.Describe(strays)}");
         if (at is null && needsTime && Array.Exists(chains, chain => chain.Increments.Count > 0))
             throw new UsageException(
                 $"'{directory}' has increments, and the newest may contain a mistake: add --at TIME, or --at {RestoreTime.Latest}");
-        CheckClock(Newest(chains, long.MaxValue).Point!, timeMs);
-        if (Newest(chains, timeMs) is not ({ } chain, { } point))
+        var (chain, point) = Newest(chains, timeMs);
+        CheckClock(Newest(chains, long.MaxValue).Point!, point, timeMs);
+        if (chain is null || point is null)
             throw new UsageException($"'{directory}' has no restore point before {Moment(chains[0].Snapshot.TimeMs)}");
+        if (needsTime && strays.Any(stray => stray.Proper.TimeMs > point.TimeMs && stray.Proper.TimeMs <= timeMs))
+            throw new UsageException(
+                $"the restore point is in one of these increments: move them, or name {point.Path}");
+        CheckDates(point, chain, chains, timeMs);
 
         // The missing file may be the one that was asked for.
         var next = chain.Increments.FirstOrDefault(file => file.Number > point.Number);
         if (point.TimeMs < timeMs && next?.Number > point.Number + 1)
-            throw SnapshotSource.Broken(chain.Problem!, chain.LastInOrder.TimeMs);
+            throw BrokenChain.Error(chain.Problem!, chain, point, context.Interrupted);
 
         // After a disaster, the timer of the new cluster may have saved an empty snapshot already.
         var other = SnapshotDirectory.NewestOfAnotherCluster(chain.SnapshotPath) is { } path ? new SnapshotChain(path).LastInOrder : null;
@@ -42,6 +53,7 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
         if (other is not null && needsOneCluster && IsLatest)
             throw new UsageException($"{choice}. Name the file to restore, or its time with --at; 'kvctl snapshot list' shows both");
         if (!context.Settings.Json || at is not null) context.Say($"kvctl: {choice}");
+        if (!IsLatest && point.TimeMs < timeMs) OfferNext(chains, timeMs);
         return (chain, point);
     }
 
@@ -53,14 +65,39 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
     private long ReadTime() => IsLatest ? _now.ToUnixTimeMilliseconds() : RestoreTime.Read("--at", at!, _now, context);
 
     /// <summary>A time in the future usually has the wrong zone, and would choose the restore point with the mistake.</summary>
-    private void CheckClock(ChainFile newest, long timeMs)
+    private void CheckClock(ChainFile newest, ChainFile? chosen, long timeMs)
     {
-        var nowMs = clock?.NowMs ?? context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        var nowMs = NowMs;
         if (timeMs > Math.Max(nowMs, newest.TimeMs))
             throw new UsageException($"--at is in the future, because it is {Moment(nowMs)} now: check the date and the time zone");
         if (!IsLatest || newest.TimeMs <= nowMs) return;
         var problem = $"{newest.Path} is dated {Moment(newest.TimeMs)}, but this host's clock says {Moment(nowMs)}";
-        if (at is not null) throw new UsageException($"{problem}: give --at a time from 'kvctl snapshot list'");
+        var isSuperseded = chosen is not null && RestorePointDates.IsOlder(newest, chosen);
+        if (at is not null && !isSuperseded)
+            throw new UsageException($"{problem}: give --at a time from 'kvctl snapshot list'");
         context.Say($"kvctl: {problem}, so it is ignored");
+    }
+
+    /// <summary>The exact time of a restore point names it, whatever the clocks were.</summary>
+    private void CheckDates(ChainFile point, SnapshotChain chain, SnapshotChain[] chains, long timeMs)
+    {
+        if (point.TimeMs == timeMs || timeMs > NowMs) return;
+        if (RestorePointDates.RivalOf(point, chain, chains, timeMs, NowMs) is not { } rival) return;
+        if (IsLatest && rival.TimeMs > timeMs) return; // CheckClock has reported it.
+        throw new UsageException(
+            $"a wrong clock has dated {point.Path} or {rival.Path}, so either may be the restore point of "
+            + $"{Moment(timeMs)}. Compare them with 'kvctl snapshot export', and name the right file");
+    }
+
+    /// <summary>
+    /// The timer saves just after second 0, so a whole minute chooses the restore point of the minute before.
+    /// </summary>
+    private void OfferNext(SnapshotChain[] chains, long timeMs)
+    {
+        if (timeMs % MinuteMs != 0) return;
+        var begun = chains.Where(chain => chain.BeganMs < timeMs + MinuteMs).TakeLast(2);
+        var nextMs = begun.Min(chain => chain.After(timeMs)?.TimeMs) ?? long.MaxValue;
+        if (nextMs >= timeMs + MinuteMs) return;
+        context.Say($"kvctl: a restore point is within that minute. If it is early enough, give --at {Moment(nextMs)}");
     }
 }

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Input;
@@ -5,10 +6,18 @@ using KvStore.Daemon.Input;
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>The path of a snapshot, as an argument gives it.</summary>
-internal static class SnapshotPath
+internal static partial class SnapshotPath
 {
-    /// <exception cref="UsageException">It is empty.</exception>
-    public static string Of(string argument) => argument.Length > 0 ? argument : throw new UsageException("the path is empty");
+    /// <exception cref="UsageException">It is empty, or names a remote.</exception>
+    public static string Of(string argument)
+    {
+        if (argument.Length == 0) throw new UsageException("the path is empty");
+        var first = argument.Split('/')[0];
+        if (!TimeOfDay().Replace(first, "").Contains(':') || Path.Exists(first)) return argument;
+        throw new UsageException(
+            $"'{argument}' looks like a remote, but only local paths work: copy the files with rclone, or give - and "
+            + $"use a pipe. For a local file of that name, write ./{argument}");
+    }
 
     /// <summary>The name of an input in messages.</summary>
     public static string Spoken(string path) => path == "-" ? "standard input" : path;
@@ -22,8 +31,10 @@ internal static class SnapshotPath
     {
         try
         {
-            var chains = SnapshotDirectory.Chains(directory)
-                .Where(chain => chain.Increments.Count > 0 || File.Exists(chain.SnapshotPath)).ToArray();
+            var chains = SnapshotDirectory.Chains(directory);
+
+            // The folders of increments may be unreadable, too.
+            foreach (var chain in chains) _ = chain.Increments;
             return chains.Length > 0 ? chains
                 : throw new UsageException($"'{directory}' has no snapshot that 'kvctl snapshot save' has named");
         }
@@ -46,4 +57,8 @@ internal static class SnapshotPath
             throw new UsageException($"cannot read '{path}': {(Directory.Exists(path) ? "it is a directory" : e.Message)}");
         }
     }
+
+    /// <summary>Scripts name their files by the output of `date`.</summary>
+    [GeneratedRegex("[0-9]{2}(:[0-9]{2})+")]
+    private static partial Regex TimeOfDay();
 }

@@ -4,12 +4,15 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Input;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>The files of a restore point.</summary>
+/// <param name="Broken">Makes the error for a bad file of a chain. Null for a single file or a pipe.</param>
+internal sealed record PointFiles(string Snapshot, ChainFile[] Increments, Func<string, KvException>? Broken);
 
 /// <summary>The operand FILE and the option --at, by which a command names a restore point.</summary>
 internal sealed class SnapshotSource
@@ -31,33 +34,30 @@ internal sealed class SnapshotSource
     /// <summary>Whether the command reads the records, for which it must keep a copy of a pipe.</summary>
     public bool NeedsRecords { get; init; } = true;
 
-    public static KvException Broken(string problem, long? usableMs) => new(KvError.BadFile, problem)
-    {
-        Advice = "nothing was changed. Copy the file again, or " + (usableMs is { } timeMs
-            ? $"use the last usable restore point: --at {DocumentWriter.MomentText(timeMs)}"
-            : "choose an earlier restore point from 'kvctl snapshot list'"),
-    };
-
-    /// <summary>Returns the snapshot and the increments of the restore point.</summary>
+    /// <summary>Returns the files of the restore point.</summary>
     /// <exception cref="UsageException">There is no such restore point.</exception>
-    public (string Snapshot, ChainFile[] Increments) Find(
+    public PointFiles Find(
         ParseResult parse, CtlContext context, bool needsOneCluster = false, BackupClock? clock = null)
     {
         var (path, at) = (SnapshotPath.Of(parse.GetRequiredValue(_file)), parse.GetValue(_at));
         if (path != "-" && Directory.Exists(path))
         {
             var (chain, point) = new RestorePointChoice(path, at, clock, context).Choose(NeedsTime, needsOneCluster);
-            return Files(chain, point);
+            return Files(chain, point, problem => BrokenChain.Error(problem, chain, point, context.Interrupted));
         }
 
         if (at is not null) throw new UsageException($"--at needs a directory, but '{path}' does not exist, or is a file");
         if (NeedsRecords && path.EndsWith(SnapshotDirectory.Suffix, StringComparison.Ordinal) && Directory.Exists(new SnapshotChain(path).IncrementsPath))
             context.Say($"kvctl: the increments of {path} are left out. To include them, name its directory, and add --at");
-        return File.Exists(path) && ChainFile.Increment(path) is { } named ? Files(SnapshotChain.Of(named), named) : (path, []);
+        if (!File.Exists(path) || ChainFile.Increment(path) is not { } named)
+            return new PointFiles(path, [], Broken: null);
+        var own = SnapshotChain.Of(named) ?? throw new UsageException(
+            $"{path} has only changes: move it into the folder kvd-TIME.increments beside its kvd-TIME.snapshot");
+        return Files(own, named, problem => BrokenChain.Error(problem, usableMs: null));
 
-        static (string, ChainFile[]) Files(SnapshotChain chain, ChainFile point) => File.Exists(chain.SnapshotPath)
-            ? (chain.SnapshotPath, chain.Through(point))
-            : throw Broken(chain.Problem!, usableMs: null);
+        static PointFiles Files(SnapshotChain chain, ChainFile point, Func<string, KvException> broken) =>
+            File.Exists(chain.SnapshotPath)
+                ? new(chain.SnapshotPath, chain.Through(point), broken) : throw broken(chain.Problem!);
     }
 
     /// <summary>Whether the choice depends on the current time.</summary>
@@ -69,8 +69,8 @@ internal sealed class SnapshotSource
     {
         try
         {
-            var (name, increments) = Find(parse, context, needsOneCluster, clock);
-            return await VerifyAsync(name, Open(name, context), increments, context);
+            var files = Find(parse, context, needsOneCluster, clock);
+            return await VerifyAsync(files, Open(files.Snapshot, context), context);
         }
         catch (KvException failure) when (NeedsRecords)
         {
@@ -84,14 +84,14 @@ internal sealed class SnapshotSource
         : throw new UsageException("standard input is a terminal: pipe a snapshot into this command, or name a file");
 
     /// <summary>Verifies a snapshot and its increments, and shows the progress. It takes over the stream.</summary>
-    public async Task<RestorePoint> VerifyAsync(string name, Stream input, ChainFile[] increments, CtlContext context)
+    public async Task<RestorePoint> VerifyAsync(PointFiles files, Stream input, CtlContext context)
     {
-        var position = 0L;
+        var (name, increments, position) = (files.Snapshot, files.Increments, 0L);
         try
         {
             // Standard input may be a file whose offset is not 0.
             if (NeedsRecords && (name == "-" || !input.CanSeek)) input = new RewindablePipe(input, SnapshotPath.TemporaryDirectory(context));
-            double? length = input.CanSeek ? input.Length + increments.Sum(file => new FileInfo(file.Path).Length) : null;
+            double? length = input.CanSeek ? input.Length + increments.Sum(file => file.Bytes) : null;
             using var progress = Progress.Logged(
                 context, "verifying", () => (Interlocked.Read(ref position), Interlocked.Read(ref position) / length));
 
@@ -102,7 +102,8 @@ internal sealed class SnapshotSource
         {
             await input.DisposeAsync();
             if (e is not SnapshotException) throw;
-            if (increments.Length > 0) throw Broken($"{name}: {e.Message}", usableMs: null);
+            if (SnapshotDirectory.IsChainFile(name)) CorruptionMark.Update(name, isCorrupt: true);
+            if (files.Broken is { } broken) throw broken($"{name}: {e.Message}");
             throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {e.Message}")
             {
                 Advice = !NeedsRecords ? "" : "nothing was changed" + (name == "-" ? "; check the command that writes into the pipe" : ""),
@@ -118,16 +119,20 @@ internal sealed class SnapshotSource
 
     private static RestorePoint Extend(RestorePoint point, ChainFile[] increments, Action<long> progress)
     {
+        if (SnapshotDirectory.IsChainFile(point.Name)) CorruptionMark.Update(point.Name, isCorrupt: false);
         foreach (var file in increments)
         {
-            if (SnapshotChain.ProblemOf(file, point.Increments + 1) is { } problem) throw Broken(problem, point.End.TimeMs);
+            if (SnapshotChain.ProblemOf(file, point.Increments + 1) is { } problem)
+                throw BrokenChain.Error(problem, point.End.TimeMs);
             try
             {
                 point.Add(file, () => InputFile.OpenRead(file.Path), progress);
+                CorruptionMark.Update(file.Path, isCorrupt: false);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                throw Broken($"{file.Path}: {e.Message}", point.End.TimeMs);
+                if (e is SnapshotException) CorruptionMark.Update(file.Path, isCorrupt: true);
+                throw BrokenChain.Error($"{file.Path}: {e.Message}", point.End.TimeMs);
             }
         }
 

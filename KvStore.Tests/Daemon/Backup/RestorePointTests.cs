@@ -93,29 +93,6 @@ internal sealed class RestorePointTests
     }
 
     [Test]
-    public void A_corrupt_snapshot_does_not_push_out_an_intact_one()
-    {
-        var (bytes, newest) = (File.ReadAllBytes(FileOf(0)), Path.Combine(_directory, "kvd-20200103T000000Z.snapshot"));
-        File.WriteAllBytes(newest, bytes);
-        bytes[100] ^= 1;
-        File.WriteAllBytes(Path.Combine(_directory, "kvd-20200102T000000Z.snapshot"), bytes);
-        var warnings = new List<string>();
-        SnapshotDirectory.Thin(newest, clusterId: 9, keep: 2, warnings.Add);
-        warnings.ShouldHaveSingleItem().ShouldContain("does not count");
-        File.Exists(FileOf(3)).ShouldBeTrue();
-    }
-
-    [Test]
-    public void A_snapshot_of_the_future_neither_goes_nor_pushes_out_another([Values(1, 2)] int keep)
-    {
-        var (newest, future) = (Path.Combine(_directory, "kvd-20200103T000000Z.snapshot"), Path.Combine(_directory, "kvd-20990101T000000Z.snapshot"));
-        File.Copy(FileOf(0), newest);
-        File.Copy(FileOf(0), future);
-        SnapshotDirectory.Thin(newest, clusterId: 9, keep, Assert.Fail);
-        (File.Exists(FileOf(0)), File.Exists(newest), File.Exists(future)).ShouldBe((keep == 2, true, true));
-    }
-
-    [Test]
     public async Task Two_increments_with_one_number_end_the_chain()
     {
         var twin = Path.Combine(Path.GetDirectoryName(FileOf(2))!, ChainFile.NameOf(2, TimeOf(2) + 1));
@@ -128,14 +105,16 @@ internal sealed class RestorePointTests
     [Test]
     public async Task The_list_and_the_status_end_at_a_missing_file()
     {
-        var monitor = new BackupMonitor(_directory);
-        monitor.Read(TimeOf(4), cluster: 8).ShouldBe(BackupReport.None);
-        monitor.Read(TimeOf(4), cluster: 9).ShouldBe(new BackupReport((ulong)TimeOf(3), 60_000, IsInconsistent: false, HasIncrements: true));
-        monitor.Read(TimeOf(2), cluster: 9).TimeMs.ShouldBe((ulong)TimeOf(2), "a file from the future does not count");
+        var monitor = new BackupScan(_directory);
+        monitor.Read(TimeOf(4), cluster: 8).Report.ShouldBe(BackupReport.None);
+        monitor.Read(TimeOf(4), cluster: 9).Report
+            .ShouldBe(new BackupReport((ulong)TimeOf(3), 60_000, IsInconsistent: false, HasIncrements: true));
+        monitor.Read(TimeOf(2), cluster: 9).Report.TimeMs
+            .ShouldBe((ulong)TimeOf(2), "a file from the future does not count");
         (await CtlRun.OfAsync("snapshot", "list", _directory)).Out.ShouldContain("4: 2020-01-01T04:00:07.000Z to 2020-01-01T04:03:07.000Z");
 
         File.Delete(FileOf(2));
-        monitor.Read(TimeOf(4), cluster: 9).TimeMs.ShouldBe((ulong)TimeOf(1));
+        monitor.Read(TimeOf(4), cluster: 9).Report.TimeMs.ShouldBe((ulong)TimeOf(1));
         var chain = (await CtlRun.OfAsync("snapshot", "list", _directory, "--json")).Document;
         chain.GetProperty("restore_points").GetArrayLength().ShouldBe(2);
         chain.GetProperty("problem").GetString()!.ShouldContain("increment 2 is missing");
@@ -143,7 +122,7 @@ internal sealed class RestorePointTests
         foreach (var cut in (int[])[1, 0])
         {
             File.WriteAllBytes(FileOf(cut), File.ReadAllBytes(FileOf(cut))[..^9]);
-            monitor.Read(TimeOf(4), cluster: 9).TimeMs.ShouldBe(cut == 0 ? 0 : (ulong)TimeOf(0));
+            monitor.Read(TimeOf(4), cluster: 9).Report.TimeMs.ShouldBe(cut == 0 ? 0 : (ulong)TimeOf(0));
         }
     }
 

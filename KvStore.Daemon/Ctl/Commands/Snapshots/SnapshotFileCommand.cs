@@ -27,15 +27,15 @@ internal sealed class SnapshotFileCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var (name, increments) = _source.Find(parse, context);
-        if (!_verifies && increments.Length > 0) name = increments[^1].Path;
+        var files = _source.Find(parse, context);
+        var name = !_verifies && files.Increments is [.., var last] ? last.Path : files.Snapshot;
         var input = SnapshotSource.Open(name, context);
         SnapshotDocument document;
 
         // A pipe must be read to its end anyway.
         if (_verifies || name == "-" || !input.CanSeek)
         {
-            using var point = await _source.VerifyAsync(name, input, increments, context);
+            using var point = await _source.VerifyAsync(files, input, context);
             document = new SnapshotDocument(point.Name, point.Bytes, point.Head, point.End, point.Tokens)
             {
                 IsVerified = true,
@@ -43,12 +43,12 @@ internal sealed class SnapshotFileCommand : CtlCommand
                 Tally = point.Tally(context.Interrupted),
             };
         }
-        else document = Describe(name, input);
+        else document = Describe(name, input, files);
         context.Print(document.Json(), (document with { File = SnapshotPath.Spoken(document.File) }).Text());
         return ExitCode.Done;
     }
 
-    private static SnapshotDocument Describe(string name, Stream input)
+    private static SnapshotDocument Describe(string name, Stream input, PointFiles files)
     {
         using var file = input;
         try
@@ -58,7 +58,8 @@ internal sealed class SnapshotFileCommand : CtlCommand
         }
         catch (SnapshotException corruption)
         {
-            throw new KvException(KvError.BadFile, $"{name}: {corruption.Message}");
+            var problem = $"{name}: {corruption.Message}";
+            throw files.Broken?.Invoke(problem) ?? new KvException(KvError.BadFile, problem);
         }
     }
 }

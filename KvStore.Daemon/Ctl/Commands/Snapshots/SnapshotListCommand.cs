@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Snapshots;
@@ -13,20 +14,28 @@ internal sealed class SnapshotListCommand : CtlCommand
     public SnapshotListCommand() : base("list", "list the restore points in a directory", "kvctl snapshot list /var/lib/kvd-snapshots") =>
         Arguments.Add(_directory);
 
-    public override string Details => "It exits with 10 if a file is missing or incomplete. Only 'kvctl snapshot verify' reads the records.";
+    public override string Details =>
+        "It exits with 10 if a file is missing, misplaced, incomplete or known to be corrupt. "
+        + "To read all records, use 'kvctl snapshot verify'.";
 
     public override bool WarnsOfFallback => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var code = ExitCode.Done;
-        foreach (var chain in SnapshotPath.ChainsIn(SnapshotPath.Of(parse.GetRequiredValue(_directory))).Select(ChainDocument.Of))
+        var directory = SnapshotPath.Of(parse.GetRequiredValue(_directory));
+        var chains = SnapshotPath.ChainsIn(directory);
+        foreach (var chain in chains.Select(ChainDocument.Of))
         {
             context.Interrupted.ThrowIfCancellationRequested();
             context.Print(chain.Json(), chain.Text());
             if (chain.Problem is not null) code = ExitCode.Partial;
         }
 
-        return Task.FromResult(code);
+        var strays = StrayIncrement.In(directory, chains);
+        if (strays.Length == 0) return Task.FromResult(code);
+        context.Flush();
+        context.Say($"kvctl: {StrayIncrement.Describe(strays)}");
+        return Task.FromResult(ExitCode.Partial);
     }
 }

@@ -16,7 +16,6 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 {
     private const string Unfinished = "a restore has not finished, so the cluster may have only a part of its data";
 
-
     private readonly Argument<string> _path =
         Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
     private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
@@ -75,16 +74,35 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
     private static async Task<int> SaveToDirectoryAsync(string directory, bool isIncremental, long? keep, CutPolicy policy, CtlContext context)
     {
-        await using var client = await ConnectAsync(context, awaitsMerges: !isIncremental);
+        await using var client =
+            await (isIncremental ? ConnectForIncrementAsync(directory, context) : ConnectAsync(context));
         RequireFinishedRestore(client);
         ServiceUser.AssumeFor(directory);
         var save = new DirectorySave(directory, await SnapshotSave.OfAsync(client, policy, context), context);
         var saved = await (isIncremental ? save.IncrementAsync() : save.SnapshotAsync());
         foreach (var chain in SnapshotDirectory.Chains(directory).Where(chain => chain.BeganMs > (long)saved.End.EndedAtMs))
-            context.Say($"kvctl: {chain.SnapshotPath} is dated in the future, and stops increments: correct the clocks, or move that file");
-        if (keep is { } most) SnapshotDirectory.Thin(saved.File, saved.Head.ClusterId, (int)most, context.Say);
+            context.Say($"kvctl: {chain.SnapshotPath} is dated in the future: correct the clocks, or move that file");
+        if (keep is { } most)
+            saved = saved with { Deleted = new ChainPruning(saved.File, saved.Head, context.Say).Run((int)most) };
         context.Print(saved.Json(), saved.Text(withPause: true));
         return ExitCode.Done;
+    }
+
+    /// <summary>
+    /// The lock file makes the local node report the missing restore points, even if no save ever connects.
+    /// </summary>
+    private static async Task<KvClient> ConnectForIncrementAsync(string directory, CtlContext context)
+    {
+        try
+        {
+            return await ConnectAsync(context, awaitsMerges: false);
+        }
+        catch (KvException failure) when (failure.Code != KvError.Cancelled)
+        {
+            ServiceUser.AssumeFor(directory);
+            IncrementLock.Touch(directory);
+            throw;
+        }
     }
 
     /// <summary>Returns the exit status of a successful save.</summary>

@@ -1,0 +1,31 @@
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Reporting;
+
+/// <summary>A reason not to rely on the backups. The status, its page, `check` and `doctor` all report these.</summary>
+/// <param name="What">A sentence without the full stop.</param>
+/// <param name="Advice">What to do, as sentences.</param>
+internal sealed record BackupProblem(string What, string Advice)
+{
+    private static readonly TimeSpan s_latestIncrement = TimeSpan.FromMinutes(10);
+
+    public static IEnumerable<BackupProblem> Of(ClusterHealth cluster)
+    {
+        foreach (var member in cluster.Members)
+        {
+            if (member.Status?.Backup is { Problem.Length: > 0 } report)
+                yield return new($"On {member.Member.Name}, {report.Problem}", report.Advice);
+        }
+
+        var saver = cluster.Members.FirstOrDefault(member => member.Status is { Backup.HasIncrements: true });
+        if (saver is null || NewestRestorePoint.Of(cluster) is not { } point || point.Age <= s_latestIncrement)
+            yield break;
+        yield return new(
+            point.Sentence,
+            $"On {saver.Member.Name}, 'sudo journalctl -u kvd-snapshot-incremental' says why there is no newer one.");
+    }
+
+    /// <summary>Whether a problem has the sentence about this restore point already.</summary>
+    public static bool Mention(ClusterHealth cluster, NewestRestorePoint point) =>
+        Of(cluster).Any(problem => problem.What == point.Sentence);
+}

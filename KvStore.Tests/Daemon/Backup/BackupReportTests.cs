@@ -1,0 +1,169 @@
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Snapshots;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Daemon.Backup.ChainFolder;
+
+namespace KvStore.Tests.Daemon.Backup;
+
+/// <summary>What a node reports about a snapshot at 04:00 with increments at 04:01 and 04:02.</summary>
+internal sealed class BackupReportTests
+{
+    private ChainFolder _folder = null!;
+    private BackupScan _scan = null!;
+    private string[] _files = null!;
+
+    [SetUp]
+    public void Create()
+    {
+        _folder = new ChainFolder();
+        _files = [_folder.Snapshot("04:00"), _folder.Increment("04:01"), _folder.Increment("04:02")];
+        _scan = new BackupScan(_folder.Path);
+        MonitoringState.Of(ClusterWith(Read("04:02:30")), null, default).Code.ShouldBe(MonitoringState.Ok);
+    }
+
+    [TearDown]
+    public void Delete() => _folder.Dispose();
+
+    [Test]
+    public void Restore_points_that_have_vanished_are_reported([Values] bool hasLock)
+    {
+        foreach (var file in _files) File.Delete(file);
+        if (hasLock)
+        {
+            File.WriteAllText(_folder.PathOf(SnapshotDirectory.LockName), "");
+            _scan = new BackupScan(_folder.Path);
+        }
+
+        var state = Read("04:02:40");
+        (state.Report.TimeMs, state.Report.HasIncrements).ShouldBe((0UL, hasLock));
+        ShouldBeReported(state, hasLock ? "has no restore point" : "have vanished");
+        Diagnosis.Of(ClusterWith(state), default)
+            .ShouldNotContain(finding => finding.Advice.Contains("systemctl enable"));
+        _folder.Snapshot("04:02:45");
+        Read("04:02:50").Report.Problem.ShouldBeEmpty();
+    }
+
+    [Test]
+    public void Silent_corruption_is_reported_until_it_is_repaired([Values(0, 1)] int number)
+    {
+        var intact = File.ReadAllBytes(_files[number]);
+        Rot(_files[number]);
+        var state = Read("04:03:30");
+        state.Report.TimeMs.ShouldBe(number == 0 ? 0 : (ulong)Ms("04:00"));
+        ShouldBeReported(state, $"{_files[number]}: the snapshot is corrupt");
+        File.WriteAllBytes(_files[number], intact);
+        Read("04:04:30").Report.Problem.ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task Corruption_that_verify_has_found_is_reported_at_once()
+    {
+        Rot(_files[1]);
+        await _folder.RunAsync("verify");
+        ShouldBeReported(Read("04:02:31"), _files[1]);
+    }
+
+    [Test]
+    public void A_file_from_the_future_is_named([Values] bool isSnapshot)
+    {
+        var future = isSnapshot ? _folder.Snapshot("05:00") : _folder.Increment("05:00");
+        ShouldBeReported(Read("04:03"), $"{future} is dated in the future");
+    }
+
+    [Test]
+    public void An_old_snapshot_under_a_later_name_is_not_fresh()
+    {
+        File.Copy(_files[0], _folder.PathOf("kvd-20200101T090000Z.snapshot"));
+        Read("09:01").SnapshotMs.ShouldBe(Ms("04:00"));
+    }
+
+    [Test]
+    public void Consecutive_turns_verify_every_byte_of_a_chain()
+    {
+        using var folder = new ChainFolder();
+        var parts = Enumerable.Range(0, 40).Select(key => SnapshotFiles.Records(([(byte)key], [1, 2, 3], 5, 0)));
+        var (path, bytes) = (folder.Snapshot("04:00"), SnapshotFiles.Write([[.. parts]]));
+        folder.Increment("04:01");
+        var chain = SnapshotDirectory.Chains(folder.Path).Single();
+        for (var at = 0; at < bytes.Length; at += 7)
+        {
+            bytes[at] ^= 1;
+            File.WriteAllBytes(path, bytes);
+            bytes[at] ^= 1;
+            Failures().ShouldBeGreaterThan(0, $"byte {at}");
+        }
+
+        File.WriteAllBytes(path, bytes);
+        Failures().ShouldBe(0);
+        Rot(chain.Increments[0].Path);
+        Failures().ShouldBe(1, "each turn reads only its slice");
+
+        int Failures() =>
+            Enumerable.Range(5, 8).Count(turn => chain.FindCorrupt(turn, _ => false, sliceBytes: 500) is not null);
+    }
+
+    [Test]
+    public void A_directory_that_hangs_blocks_one_thread_and_no_reader()
+    {
+        using var mount = new SemaphoreSlim(1);
+        var (time, scans) = (new ManualTime(), 0);
+        var monitor = new BackupMonitor(_folder.Path, Scan, time);
+        monitor.Tick();
+        Eventually.Holds(() => monitor.Read().Report.TimeMs > 0);
+        Eventually.Holds(() => monitor.ReadFresh() is not null && Volatile.Read(ref scans) == 2);
+        time.Seconds = 30;
+        for (var request = 0; request < 100; request++) monitor.ReadFresh().Report.AgeMs.ShouldBe(60_000UL);
+        scans.ShouldBe(2);
+        ShouldBeReported(monitor.Read(), "hangs: a scan has not finished for 30 s");
+        mount.Release();
+        Eventually.Holds(() => monitor.Read().Report.Problem.Length == 0);
+
+        BackupState Scan()
+        {
+            Interlocked.Increment(ref scans);
+            mount.Wait();
+            return Read("04:02:30");
+        }
+    }
+
+    private static void ShouldBeReported(BackupState state, string words)
+    {
+        var cluster = ClusterWith(state);
+        StatusDocument.Remarks(cluster).ShouldContain(remark => remark.Contains(words));
+        using var json = StatusDocument.Json(cluster);
+        System.Text.Json.JsonElement.Parse(json.Finish().Span)
+            .GetProperty("backup_problems")[0].GetString()!.ShouldContain(words);
+        var check = MonitoringState.Of(cluster, null, default);
+        (check.Code, check.Line.Contains(words)).ShouldBe((MonitoringState.Warning, true));
+        Diagnosis.Of(cluster, default).ShouldContain(finding => finding.What.Contains(words));
+        var metric = MetricTable.Rows.Single(row => row.Name == "kvd_backup_problem");
+        metric.Read(new NodeSample { Backup = state.Report }).Single().Value.ShouldBe(1);
+    }
+
+    private static ClusterHealth ClusterWith(BackupState state)
+    {
+        var topology = Samples.Topology();
+        MemberAnswer[] answers = [.. topology.Members.Select(member => Samples.Answering(topology, member.Node))];
+        var status =
+            answers[0].Status! with { Backup = state.Report, NewestSnapshotMs = (ulong)(state.SnapshotMs ?? 0) };
+        answers[0] = answers[0] with { Status = status };
+        return new ClusterHealth(topology, answers);
+    }
+
+    private BackupState Read(string clock) => _scan.Read(Ms(clock), cluster: 9);
+
+    private sealed class ManualTime : TimeProvider
+    {
+        public long Seconds { get; set; }
+
+        public override long TimestampFrequency => 1;
+
+        public override long GetTimestamp() => Seconds;
+    }
+}
