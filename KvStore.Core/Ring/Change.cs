@@ -32,6 +32,7 @@ public static class Change
         ChangeRequest.MarkRestore mark => new ChangeResult(topology.WithRestore(mark.IsRunning, view.NowMs), Operation: null),
         ChangeRequest.EnableHistory enable => PolicyChange.Enable(topology, enable),
         ChangeRequest.DisableHistory disable => PolicyChange.Disable(topology, disable),
+        ChangeRequest.ReportJump report => new ChangeResult(topology.WithJump(report.Jump), Operation: null),
         ChangeRequest.Finish => new ChangeResult(Finish(topology, view), Operation: null),
         _ => Pause(topology, request is ChangeRequest.Pause),
     };

@@ -36,6 +36,7 @@ public sealed class Topology
 
     private RestoreState _restore;
     private HistoryPolicies _histories = HistoryPolicies.None;
+    private ClockJumps _jumps = ClockJumps.None;
 
     /// <param name="clusterId">Drawn once, at `cluster init`; never 0.</param>
     /// <param name="version">From 1.</param>
@@ -103,6 +104,8 @@ public sealed class Topology
     /// <summary>The prefixes whose keys should have a history. The primary of each partition logs them.</summary>
     internal HistoryPolicies Histories { get => _histories; init => _histories = value; }
 
+    internal ClockJumps Jumps { get => _jumps; init => _jumps = value; }
+
     /// <summary>Fields from a later release that this one need not understand. They are written back unchanged.</summary>
     internal ReadOnlyMemory<byte> LaterFields { get; init; }
 
@@ -153,6 +156,7 @@ public sealed class Topology
             Level = level ?? Level,
             Restore = Restore,
             Histories = Histories,
+            Jumps = Jumps,
             LaterFields = LaterFields,
         };
         next.CheckSuccession(this);
@@ -174,6 +178,16 @@ public sealed class Topology
         if (policies.HasRulesOf(Histories)) return this;
         var next = Next(Members);
         next._histories = policies;
+        return next;
+    }
+
+    /// <summary>Returns this topology if the report says nothing new, or if its level cannot store it.</summary>
+    internal Topology WithJump(ClockJump report)
+    {
+        var jumps = Jumps.With(report);
+        if (jumps == Jumps || Level.Number < FeatureLevel.Clocks) return this;
+        var next = Next(Members);
+        next._jumps = jumps;
         return next;
     }
 

@@ -20,6 +20,7 @@ namespace KvStore.Core.Ring;
 /// 14 former members, each: u32 length, <see cref="FormerMember"/>; only if there are any
 /// 15 <see cref="RestoreState"/>; only if there was a restore
 /// 16 <see cref="HistoryPolicies"/>; only if there are any
+/// 17 list of <see cref="ClockJump"/>; only if there are any
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -38,6 +39,7 @@ internal static class TopologyCodec
     private const byte FormerTag = 14;
     private const byte RestoreTag = 15;
     private const byte HistoriesTag = 16;
+    private const byte JumpsTag = 17;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -86,6 +88,8 @@ internal static class TopologyCodec
                 (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
         if (topology.Restore != default) AddField(document, RestoreTag, topology.Restore.Encode);
         if (!topology.Histories.IsEmpty) AddField(document, HistoriesTag, topology.Histories.Encode);
+        if (!topology.Jumps.All.IsEmpty)
+            AddField(document, JumpsTag, (ref WireWriter field) => field.List(topology.Jumps.All, ClockJump.Encode));
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -125,6 +129,7 @@ internal static class TopologyCodec
         var former = fields.Read(FormerTag, static (ref WireReader field) => field.ReadList(FormerMember.Decode, ushort.MaxValue));
         var restore = fields.Read(RestoreTag, RestoreState.Decode);
         var histories = fields.Read(HistoriesTag, HistoryPolicies.Decode);
+        var jumps = fields.Read(JumpsTag, static (ref WireReader field) => field.ReadList(ClockJump.Decode, ClockJumps.MaxCount));
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -138,6 +143,7 @@ internal static class TopologyCodec
             Level = level,
             Restore = restore,
             Histories = histories ?? HistoryPolicies.None,
+            Jumps = new ClockJumps([.. jumps ?? []]),
             LaterFields = later.ToArray(),
         };
     }

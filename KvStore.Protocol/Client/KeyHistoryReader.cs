@@ -7,11 +7,10 @@ namespace KvStore.Protocol.Client;
 /// <param name="ask">Fetches one page.</param>
 internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<KeyHistoryRequest, Task<KeyHistoryReply>> ask)
 {
+    public const string EnableAdvice = "an operator enables it for later changes with 'sudo kvctl history enable PREFIX'";
+
     public static KvException NotEnabled(ReadOnlySpan<byte> key) =>
-        new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'")
-        {
-            Advice = "an operator enables it for later changes with 'sudo kvctl history enable PREFIX'",
-        };
+        new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'") { Advice = EnableAdvice };
 
     /// <summary>Whether the cluster can have key histories. If not, a member may not know the request.</summary>
     public bool IsSupported => level.Number >= FeatureLevel.Retention;
@@ -25,6 +24,11 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
             if (page.Keys is [var history]) return history;
         throw NotEnabled(key.Span);
     }
+
+    /// <summary>Asks one partition for the policies that apply to a key or under a prefix, and for the cluster's clock.</summary>
+    public Task<KeyHistoryReply> PoliciesAsync(ReadOnlyMemory<byte> prefix) => IsSupported
+        ? ask(new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) })
+        : Task.FromResult(new KeyHistoryReply(HistoryPolicies.None, 0, default, []));
 
     /// <summary>Reads page after page, from the request's partition and cursor on. Each comes with the request for the next, or null.</summary>
     /// <exception cref="KvException">No policy covers any key with the prefix, or a request has failed.</exception>

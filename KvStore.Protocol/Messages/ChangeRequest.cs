@@ -12,7 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// 5 cancel: u64 operation    6 pause    7 resume    8 finish    9 retire: string name    10 relocate: string name, string address
 /// 11 forget: u16 node    12 admit: token, bytes before    13 revoke: string token    14 change secrets: u8 1 = the older one is for clients, list of bytes16
 /// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
-/// 18 enable history: bytes16 prefix, u16 keep, u64 for    19 disable history: bytes16 prefix
+/// 18 enable history: bytes16 prefix, u16 keep, u64 for    19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -85,6 +85,9 @@ public abstract record ChangeRequest
     /// <summary>A <see cref="HistoryPolicy"/> is removed, if there is one.</summary>
     internal sealed record DisableHistory(ReadOnlyMemory<byte> Prefix) : ChangeRequest;
 
+    /// <summary>A node has seen the cluster time jump. The cluster sends this itself.</summary>
+    internal sealed record ReportJump(ClockJump Jump) : ChangeRequest;
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -109,6 +112,7 @@ public abstract record ChangeRequest
             MarkRestore => 17,
             EnableHistory => 18,
             DisableHistory => 19,
+            ReportJump => 20,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -163,6 +167,9 @@ public abstract record ChangeRequest
             case DisableHistory disable:
                 writer.Bytes16(disable.Prefix.Span);
                 break;
+            case ReportJump report:
+                ClockJump.Encode(ref writer, report.Jump);
+                break;
             case Cancel cancel:
                 writer.UInt64(cancel.Operation);
                 break;
@@ -205,6 +212,7 @@ public abstract record ChangeRequest
             17 => new MarkRestore(reader.ReadBool()),
             18 => new EnableHistory(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64()),
             19 => new DisableHistory(reader.ReadBytes16().ToArray()),
+            20 => new ReportJump(ClockJump.Decode(ref reader)),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),
         };
         reader.End();

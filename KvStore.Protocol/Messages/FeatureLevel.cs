@@ -21,6 +21,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings key histories, the trimming of etcd's, the owners of leases, the state of a restore, and backup tokens.</summary>
     internal const byte Retention = 3;
 
+    /// <summary>The level that brings the clock's time in key histories, and the list of clock jumps.</summary>
+    internal const byte Clocks = 4;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

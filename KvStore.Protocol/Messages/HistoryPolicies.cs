@@ -10,6 +10,15 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
     public const ushort DefaultKeep = 20;
     public const ushort MaxKeep = 1_000;
     public const ulong DefaultForMs = 30 * 86_400_000UL;
+
+    /// <summary>
+    /// An entry is applied in memory. So of the records that get their first change with it, it keeps only so many bytes.
+    /// </summary>
+    public const int BaselineBytes = 32 << 20;
+
+    /// <summary>The same at feature level 4, except for a merge.</summary>
+    public const int BaselineBytesAtLevel4 = 64 << 20;
+
     public const ulong MinForMs = 1_000;
     public const ulong MaxForMs = 36_500 * 86_400_000UL;
 

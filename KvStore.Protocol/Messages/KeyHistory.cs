@@ -31,7 +31,7 @@ public sealed record RecordedChange
     /// <summary>What the change did.</summary>
     public required RecordedChangeKind Kind { get; init; }
 
-    /// <summary>When the change entered the log, in milliseconds since the Unix epoch.</summary>
+    /// <summary>When the change was made, by the cluster's clock, in milliseconds since the Unix epoch.</summary>
     public long TimeMs { get; init; }
 
     /// <summary>The same as a time in UTC.</summary>
@@ -65,10 +65,36 @@ public sealed record RecordedChange
 
     internal Author By { get; init; } = Messages.Author.Unknown;
 
+    /// <summary>The log time of its entry. It never goes back, so it stays ahead after the clocks were.</summary>
+    internal long LogMs { get; init; }
+
+    /// <summary>When a fast write that was acknowledged without a primary was merged. 0 for other changes.</summary>
+    internal long MergedMs { get; init; }
+
+    /// <summary>Between which times the change was made, if the clocks have jumped so that this is in doubt.</summary>
+    internal (long EarliestMs, long LatestMs)? Doubt { get; init; }
+
+    internal long EarliestMs => Doubt?.EarliestMs ?? TimeMs;
+
+    internal long LatestMs => Doubt?.LatestMs ?? TimeMs;
+
+    /// <summary>The time by which the change was in the log.</summary>
+    internal long LoggedByMs => Math.Max(LatestMs, MergedMs);
+
     internal bool IsLiveAt(long timeMs) => Found && !(ExpiresAtMs <= (ulong)timeMs);
 
-    /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
+    /// <summary>What is stored, then u64 log time, u64 time of the merge, and u64 earliest and latest time in a doubt.</summary>
     internal static void Encode(ref WireWriter writer, RecordedChange change)
+    {
+        EncodeStored(ref writer, change);
+        writer.UInt64((ulong)change.LogMs);
+        writer.UInt64((ulong)change.MergedMs);
+        writer.UInt64((ulong)(change.Doubt?.EarliestMs ?? 0));
+        writer.UInt64((ulong)(change.Doubt?.LatestMs ?? 0));
+    }
+
+    /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
+    internal static void EncodeStored(ref WireWriter writer, RecordedChange change)
     {
         writer.UInt8((byte)change.Kind);
         writer.UInt8((byte)((change.Found ? FoundFlag : 0) | (change.Value is null ? 0 : ValueFlag)));
@@ -80,9 +106,15 @@ public sealed record RecordedChange
         writer.Bytes(change.Value.GetValueOrDefault().Span);
     }
 
-    internal static RecordedChange Decode(ref WireReader reader) => Decode(ref reader, withValue: true);
+    internal static RecordedChange Decode(ref WireReader reader)
+    {
+        var change = DecodeStored(ref reader, withValue: true);
+        var (logMs, mergedMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+        var (earliestMs, latestMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+        return change with { LogMs = logMs, MergedMs = mergedMs, Doubt = latestMs == 0 ? null : (earliestMs, latestMs) };
+    }
 
-    internal static RecordedChange Decode(ref WireReader reader, bool withValue)
+    internal static RecordedChange DecodeStored(ref WireReader reader, bool withValue)
     {
         var kind = (RecordedChangeKind)reader.ReadUInt8();
         var flags = reader.ReadFlags(FoundFlag | ValueFlag);
@@ -96,7 +128,9 @@ public sealed record RecordedChange
             By = Messages.Author.Decode(ref reader),
             ValueBytes = reader.ReadInt32(),
         };
-        return withValue && (flags & ValueFlag) != 0 ? change with { Value = reader.ReadBytes(change.ValueBytes).ToArray() } : change;
+        if ((flags & ValueFlag) == 0) return change;
+        var value = reader.ReadBytes(change.ValueBytes);
+        return withValue ? change with { Value = value.ToArray() } : change;
     }
 }
 

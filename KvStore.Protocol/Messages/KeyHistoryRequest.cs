@@ -29,7 +29,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
 
     public bool OmitsValues { get; init; }
 
-    /// <summary>Each history has the changes after this log time, and the last one before them.</summary>
+    /// <summary>Each history has the changes after this time, and the last one before them.</summary>
     public long SinceMs { get; init; }
 
     /// <summary>Empty, or <see cref="KeyHistoryReply.Next"/> of the page before.</summary>
@@ -66,7 +66,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
 
 /// <summary>
 /// A page of key histories.
-/// <code>policies, u64 bytes, bytes16 next, list of histories</code>
+/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock</code>
 /// </summary>
 /// <param name="Policies">Those of the partition that apply to the key or the prefix.</param>
 /// <param name="Bytes">The size of all key histories in the partition. 0 unless the prefix is empty.</param>
@@ -75,6 +75,9 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
 {
     public const int MaxKeys = 5_000;
 
+    /// <summary>What the cluster's clock shows. Unlike the log time, it can go back. 0 from release 0.3.</summary>
+    public long ClockMs { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -82,6 +85,7 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
         writer.UInt64(Bytes);
         writer.Bytes16(Next.Span);
         writer.List(Keys, KeyHistory.Encode);
+        writer.UInt64((ulong)ClockMs);
         writer.Complete();
     }
 
@@ -91,6 +95,9 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
         var reader = WireReader.OpenAtEnd(body);
         return new KeyHistoryReply(
             HistoryPolicies.Decode(ref reader), reader.ReadUInt64(), reader.ReadBytes16().ToArray(),
-            reader.ReadList(KeyHistory.Decode, MaxKeys));
+            reader.ReadList(KeyHistory.Decode, MaxKeys))
+        {
+            ClockMs = (long)reader.ReadUInt64(),
+        };
     }
 }

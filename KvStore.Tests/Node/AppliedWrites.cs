@@ -12,7 +12,10 @@ namespace KvStore.Tests.Node;
 internal static class AppliedWrites
 {
     public static PartitionStateMachine.Outcome ApplyWrite(
-        this PartitionStore store, ulong ticks, IdempotencyId id, WriteOperation[] operations, byte[]? note = null)
+        this PartitionStore store, ulong ticks, IdempotencyId id, WriteOperation[] operations, byte[]? note = null) =>
+        store.ApplyEntry([.. PayloadOf(ticks, id, operations), .. note ?? []]);
+
+    public static byte[] PayloadOf(ulong ticks, IdempotencyId id, WriteOperation[] operations)
     {
         var request = new ByteBuffer();
         WriteRequest.Encode(request, WriteMode.Strong, operations);
@@ -24,7 +27,7 @@ internal static class AppliedWrites
         BinaryPrimitives.WriteUInt16LittleEndian(payload.AsSpan(start - sizeof(ushort)), (ushort)operations.Length);
         encoded.CopyTo(payload.AsSpan(start));
         WriteOperationView.MakeExpiriesAbsolute(payload.AsSpan(start), (long)(ticks >> 16));
-        return store.ApplyEntry([.. payload, .. note ?? []]);
+        return payload;
     }
 
     public static PartitionStateMachine.Outcome ApplyEntry(this PartitionStore store, byte[] payload)

@@ -3,6 +3,7 @@ using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation.KeyHistories;
@@ -213,6 +214,26 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     [Test]
+    public void The_histories_of_a_large_entry_are_written_before_the_shard_applies_it()
+    {
+        Enable(Policy("a/"));
+        var puts = Enumerable.Range(0, 300).Select(n => Put($"a/{n}", "new")).ToArray();
+        var payload = AppliedWrites.PayloadOf((ulong)++_nowMs << 16, default, puts);
+        var (term, index) = (new Term(1), _store.Applied.Index.Next);
+        PartitionStateMachine.TryApply(_store, term, index, payload, false, null, null, out _).ShouldBeFalse();
+        var records = EntryKinds.Of(payload).RecordsFor(_store, index, payload, isAwaited: false);
+        records.Read(_store);
+        records.Stage(_store, term);
+        records.IsRead = true;
+
+        var allocated = -GC.GetAllocatedBytesForCurrentThread();
+        PartitionStateMachine.TryApply(_store, term, index, payload, false, records, null, out _);
+        allocated += GC.GetAllocatedBytesForCurrentThread();
+        allocated.ShouldBeLessThan(30 * puts.Length, "the shard does no work for each key");
+        Changes("a/299").ShouldBe(["Put new"]);
+    }
+
+    [Test]
     public void A_put_outside_the_prefixes_allocates_nothing()
     {
         Enable(Policy("a/"), Policy("b/"));
@@ -268,7 +289,7 @@ internal sealed class KeyHistoryTests(bool isCold)
     private KeyHistoryReply Page(HistoryScope scope, string prefix)
     {
         using var view = _store.PinBoth();
-        return new KeyHistoryPage(view, new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix))).Read();
+        return new KeyHistoryPage(view, new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix)), ClockJumps.None, _nowMs).Read();
     }
 
     private KeyHistory History(string key) => Page(HistoryScope.Key, key).Keys.ShouldHaveSingleItem();

@@ -37,12 +37,17 @@ internal sealed class ApplyQueue(
     /// </summary>
     private const long HashWithinMs = 60_000;
 
+    /// <summary>An entry that waits this long for its records delays the renewals of leases noticeably.</summary>
+    private const long LongWaitNs = 250_000_000;
+
     /// <summary>The last Hash entry that was served, and the generation of the store at that time.</summary>
     private (LogIndex Index, Generation Generation) _hashed;
 
     /// <summary>The records that the first entry needs. They may still be being read.</summary>
     private EntryRecords? _head;
 
+    private long _parkedNs;
+    private long _longWaitEndedNs = long.MinValue;
     private long _stalledReported;
     private long _readAgainAtMs;
 
@@ -62,6 +67,9 @@ internal sealed class ApplyQueue(
         || Volatile.Read(ref Context.StalledBytes) > Context.Options.MaxNodeUncommittedBytes);
 
     public bool IsStalled => IsHalted || _head is not null || WaitsForCapacity;
+
+    /// <summary>The last time at which one entry had held the queue up for long. It is the present while that lasts.</summary>
+    public long LastLongWaitNs => _head is not null && shard.NowNs - _parkedNs > LongWaitNs ? shard.NowNs : _longWaitEndedNs;
 
     /// <summary>Called for each detached write that is merged while this replica leads.</summary>
     public Action<MergeHead>? Merged { get; set; }
@@ -182,6 +190,7 @@ internal sealed class ApplyQueue(
                 return;
             }
 
+            _longWaitEndedNs = LastLongWaitNs;
             _head = null;
             EntryKinds.Of(payload).FollowUp(this, index, payload, outcome);
             raft.OnApplied(index);
@@ -225,7 +234,7 @@ internal sealed class ApplyQueue(
 
     private void Park(EntryRecords records)
     {
-        _head = records;
+        (_head, _parkedNs) = (records, shard.NowNs);
         ReadHead(records, raft.Log.TermAt(records.Index));
     }
 

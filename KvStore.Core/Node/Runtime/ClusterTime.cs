@@ -1,5 +1,8 @@
+using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Runtime;
 
@@ -80,6 +83,9 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// </summary>
     public bool IsContradicted => IsAgreed && Math.Abs(SkewMs) > maxSkewMs;
 
+    /// <summary>The jumps that this node has seen, and that the topology may lack. Any thread.</summary>
+    internal ConcurrentQueue<ClockJump> Unreported { get; } = [];
+
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
     /// <summary>The time against which expiry is checked, in ms since the Unix epoch: the later of a partition's log time and the clock. Any thread.</summary>
@@ -143,9 +149,14 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         }
 
         var (lower, upper) = (clocks[(clocks.Length - 1) / 2], clocks[clocks.Length / 2]);
-        Volatile.Write(ref _offsetMs, Math.Clamp(_offsetMs, lower, upper));
+        var offsetMs = Math.Clamp(_offsetMs, lower, upper);
+        if (_isConfirmed && Math.Abs(offsetMs - _offsetMs) > ClockJump.ToleranceMs && Unreported.Count < ClockJumps.MaxCount)
+            Unreported.Enqueue(new ClockJump(TimeAt(_offsetMs), TimeAt(offsetMs)));
+        Volatile.Write(ref _offsetMs, offsetMs);
         if (upper - lower <= TieMs) _isConfirmed = true;
     }
+
+    private long TimeAt(long offsetMs) => Math.Clamp(BootMs + offsetMs, 0, LargestMs);
 
     /// <summary>
     /// A peer's clock as an offset from this node's monotonic clock, so that it stays valid as time passes. The true offset is larger by the reading's delay.

@@ -49,7 +49,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>Null if the partition has no history policy.</summary>
     public PlannedKeyHistory? KeyHistory => policies.IsEmpty ? null : field ??= new PlannedKeyHistory(this, policies);
 
-    private bool IsLarge => _writes.Count + _keysInRanges > store.MaxUnstagedRecords;
+    private bool IsLarge => _writes.Count + _keysInRanges + (KeyHistory?.Records ?? 0) > store.MaxUnstagedRecords;
 
     /// <summary>Returns the live record of a user's key, or null.</summary>
     /// <param name="maxValueBytes">0 if the value does not matter.</param>
@@ -84,8 +84,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         // A record that is put with an expiry in the past is absent for the next operation, as it is for the next entry.
         _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
         _writes.Add(new Write(key, record, byLease));
-        NeedsDisk |= !mayWait && IsLarge;
-        if (!NeedsDisk) Prepare(key);
+        Prepare(key);
     }
 
     /// <summary>Deletes the stored etcd keys from one up to and including another, unless the entry has written them.</summary>
@@ -112,8 +111,10 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>Reads what the histories need if the entry changes a key.</summary>
     public void Prepare(byte[] key)
     {
+        if (NeedsDisk) return;
         History.Read(key);
         KeyHistory?.Read(key);
+        NeedsDisk |= !mayWait && IsLarge;
     }
 
     /// <summary>Stores the record or tombstone of a prepared key.</summary>
@@ -129,11 +130,12 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>Writes the histories after the last record, and returns what <see cref="PlannedHistory.Apply"/> does.</summary>
     public long Finish(in CommittedEntry entry, WriteOperations operations)
     {
-        KeyHistory?.Apply(store, entry, HistoryNote.Of(operations));
-        return _staged is null ? History.Apply(store, entry) : _stagedRevision;
+        var revision = _staged is null ? WriteHistories(store, entry, operations) : _stagedRevision;
+        KeyHistory?.Finish(store, entry);
+        return revision;
     }
 
-    /// <summary>Writes the records and the history row of a large entry to a <see cref="StagedEntry"/>. The store does not change.</summary>
+    /// <summary>Writes the records and the histories of a large entry to a <see cref="StagedEntry"/>. The store does not change.</summary>
     public void Stage(Primitives.Version version, byte[] payload)
     {
         if (!IsLarge) return;
@@ -141,7 +143,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         {
             var entry = new CommittedEntry(store.Applied, version, payload);
             PutAll(output, entry);
-            _stagedRevision = History.Apply(output, entry);
+            _stagedRevision = WriteHistories(output, entry, EntryOperations.Of(payload));
         });
     }
 
@@ -151,6 +153,12 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         if (_staged is null) PutAll(store, entry);
         else Adopt(_staged, entry);
         return Finish(entry, EntryOperations.Of(entry.Payload));
+    }
+
+    private long WriteHistories(IRecordWriter output, in CommittedEntry entry, WriteOperations operations)
+    {
+        KeyHistory?.Write(output, entry, HistoryNote.Of(operations));
+        return History.Apply(output, entry);
     }
 
     private void PutAll(IRecordWriter output, in CommittedEntry entry)

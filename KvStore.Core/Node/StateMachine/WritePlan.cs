@@ -56,9 +56,7 @@ internal sealed class WritePlan
         var header = EntryHeader.Read(payload);
         var nowMs = (long)(Math.Max(store.Applied.LogTime, header.Ticks) >> 16);
         var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
-        var operations = EntryOperations.Of(payload);
-        if (operations.MoveNext() && operations.Current.Kind == WriteKind.Check && HistoryNote.Of(operations).IsPurge)
-            plan._records.KeyHistory?.Read(operations.Current.Key.ToArray(), isPurge: true);
+        plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
         {

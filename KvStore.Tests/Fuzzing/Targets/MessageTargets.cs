@@ -24,7 +24,10 @@ internal static class MessageTargets
         ["CutReply"] = ["CutReply.Decode"],
         ["KeyHistory"] = ["KeyHistoryRequest.Decode"],
         ["KeyHistoryReply"] =
-            ["KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "Author.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode"],
+            [
+                "KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "RecordedChange.DecodeStored",
+                "Author.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode",
+            ],
         ["Sizes"] = ["SizesRequest.Decode"],
         ["SizesReply"] = ["SizesReply.Decode", "SizeRow.Decode"],
         ["Activity"] = ["ActivityFilter.Decode"],
@@ -58,7 +61,7 @@ internal static class MessageTargets
         ["TimesReply"] = [$"{nameof(TimesReply)}.{nameof(TimesReply.Decode)}", "NodeTimes.Read"],
         ["Recover"] = [$"{nameof(RecoverRequest)}.{nameof(RecoverRequest.Decode)}"],
         ["RecoverReply"] = [$"{nameof(RecoverReply)}.{nameof(RecoverReply.Decode)}"],
-        ["ChangeTopology"] = [$"{nameof(ChangeRequest)}.{nameof(ChangeRequest.Decode)}", "NewMember.Decode", "AccessToken.Decode"],
+        ["ChangeTopology"] = [$"{nameof(ChangeRequest)}.{nameof(ChangeRequest.Decode)}", "NewMember.Decode", "AccessToken.Decode", "ClockJump.Decode"],
         ["ChangeTopologyReply"] = [$"{nameof(ChangeReply)}.{nameof(ChangeReply.Decode)}", "ClusterOperation.Decode", "NodeWeight.Decode"],
         ["ExplainReply"] = [$"{nameof(ExplainReply)}.{nameof(ExplainReply.Decode)}", "ExplainReplica.Read"],
     };

@@ -22,7 +22,10 @@ internal static class RandomHistories
     };
 
     public static KeyHistoryReply Reply(Random random) => new(Policies(random), (ulong)random.Next(), Bytes(random),
-        [.. Enumerable.Range(0, random.Next(3)).Select(_ => new KeyHistory(Bytes(random), random.Next(), [Change(random), Change(random)]))]);
+        [.. Enumerable.Range(0, random.Next(3)).Select(_ => new KeyHistory(Bytes(random), random.Next(), [Change(random), Change(random)]))])
+    {
+        ClockMs = random.Next(),
+    };
 
     private static RecordedChange Change(Random random) => new()
     {
@@ -33,6 +36,9 @@ internal static class RandomHistories
         Found = true,
         Value = random.Next(2) == 0 ? "value"u8.ToArray() : default(ReadOnlyMemory<byte>?),
         ValueBytes = 5,
+        LogMs = random.Next(),
+        MergedMs = random.Next(),
+        Doubt = random.Next(2) == 0 ? (0, 7) : null,
         ExpiresAtMs = random.Next(2) == 0 ? 9UL : null,
     };
 

@@ -355,7 +355,7 @@ internal static class RandomMessages
 
     private static ChangeRequest RandomChange(Random r)
     {
-        ChangeRequest change = r.Next(16) switch
+        ChangeRequest change = r.Next(17) switch
         {
             0 => new ChangeRequest.Join(RandomNewMember(r)),
             1 => new ChangeRequest.Leave(Text(r)),
@@ -372,6 +372,7 @@ internal static class RandomMessages
             12 => new ChangeRequest.ChangeSecrets(RandomList(r, 2, x => (ReadOnlyMemory<byte>)Blob(x, 40)), r.Next(2) == 0),
             13 => new ChangeRequest.FinalizeUpgrade(),
             14 => new ChangeRequest.CountTrial(),
+            15 => new ChangeRequest.ReportJump(new ClockJump(r.Next(), r.Next(), U16(r)) { IsInferred = r.Next(2) == 0 }),
             _ => new ChangeRequest.Finish(),
         };
         return change with { IsPlan = r.Next(2) == 0 };

@@ -59,6 +59,27 @@ internal sealed class LargeCallTests
     }
 
     [Test]
+    public void A_lease_outlives_a_deletion_that_holds_its_renewal_up()
+    {
+        using var etcd = new EtcdCluster();
+        var cluster = etcd.Cluster;
+        etcd.Write(Enumerable.Range(0, 1_100).Select(n => $"d/{n}"));
+        etcd.RunFor(5);
+        etcd.Grant(7, ttl: 2);
+
+        var isDeleting = true;
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => isDeleting && lane == "large-entries-0";
+        cluster.Send(1, FrameType.EtcdWrite, new EtcdCall { DeleteRange = Delete("d/*") }.ToByteArray());
+        etcd.RunFor(1);
+        var renewal = cluster.Send(1, FrameType.EtcdWrite, new EtcdCall { LeaseKeepAlive = new() { ID = 7 } }.ToByteArray());
+        etcd.RunFor(3);
+        isDeleting = false;
+        LeaseResponse.Parser.ParseFrom(CallReply.Decode(cluster.BodyOf(renewal)).Span).TTL.ShouldBe(2);
+        etcd.RunFor(5);
+        etcd.Call(new EtcdCall { LeaseTimeToLive = new() { ID = 7 } }, LeaseTimeToLiveResponse.Parser).TTL.ShouldBe(-1);
+    }
+
+    [Test]
     public void The_operations_around_a_large_deletion_see_its_effect()
     {
         using var etcd = new EtcdCluster();

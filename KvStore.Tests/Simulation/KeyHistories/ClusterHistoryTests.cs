@@ -36,7 +36,7 @@ internal sealed class ClusterHistoryTests
     }
 
     [Test]
-    public void A_merged_write_keeps_its_author_and_has_the_time_of_its_merge()
+    public void A_merged_write_keeps_its_author_and_has_the_times_of_its_write_and_its_merge()
     {
         using var cluster = Started(SimCluster.SmallOptions);
         Enable(cluster, "{shop}/");
@@ -52,7 +52,8 @@ internal sealed class ClusterHistoryTests
 
         var change = History(cluster, Key).Changes.ShouldHaveSingleItem();
         change.Author.ShouldBe("edge from 10.0.0.3");
-        change.TimeMs.ShouldBeGreaterThan(change.Revision.WallMs + 4_000);
+        change.TimeMs.ShouldBeInRange(change.Revision.WallMs - 10, change.Revision.WallMs);
+        change.MergedMs.ShouldBeGreaterThan(change.Revision.WallMs + 4_000);
     }
 
     [Test]

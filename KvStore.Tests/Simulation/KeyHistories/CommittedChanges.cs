@@ -51,6 +51,7 @@ internal sealed class CommittedChanges
     /// <param name="isFinal">Whether it was read after the last change.</param>
     public void Check(KeyHistory history, bool isFinal)
     {
+        history = InLogTime(history);
         var key = Encoding.UTF8.GetString(history.Key.Span);
         var all = _changes.GetValueOrDefault(key) ?? [];
         var shown = history.Changes.Where(change => change is not { Kind: RecordedChangeKind.Purge, Found: false }).ToList();
@@ -73,6 +74,15 @@ internal sealed class CommittedChanges
         var isLive = then is { Value: not null } && !(then.ExpiresAtMs != 0 && (long)then.ExpiresAtMs <= history.CompleteSinceMs);
         if (!(isLive && then!.ExpiresAtMs != 0)) (history.At(history.CompleteSinceMs)?.Revision.Index).ShouldBe(isLive ? then!.Index : null, key);
     }
+
+    /// <summary>The model has log times. UndoModelTests checks the times of the clock.</summary>
+    private static KeyHistory InLogTime(KeyHistory history) => history with
+    {
+        CompleteSinceMs = history.Changes is [{ Kind: not RecordedChangeKind.Baseline } first, ..] && first.LoggedByMs == history.CompleteSinceMs
+            ? first.LogMs
+            : history.CompleteSinceMs,
+        Changes = [.. history.Changes.Select(change => change.Kind == RecordedChangeKind.Baseline ? change : change with { TimeMs = change.LogMs })],
+    };
 
     private static string? TextOf(RecordedChange change) => change.Value is { } value ? Encoding.UTF8.GetString(value.Span) : null;
 

@@ -1,5 +1,8 @@
 using System.Text;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Coordination;
@@ -90,11 +93,11 @@ internal sealed class HistoryRun : IDisposable
             foreach (var history in _read.Where(history => _cluster.Topology.PartitionOf(history.Key.Span) == group.Key)) committed.Check(history, false);
 
             using var view = store.PinBoth();
-            var page = new Core.Node.StateMachine.KeyHistories.KeyHistoryPage(view, new(HistoryScope.Prefix, default)).Read();
+            var page = Read(view, new(HistoryScope.Prefix, default));
             page.Policies.HasRulesOf(_cluster.Running.First().Topology.Histories).ShouldBeTrue($"{group.Key} has other policies");
             foreach (var key in committed.KeysSince(0).Select(SimWriter.Utf8).Where(key => page.Policies.Find(key) is not null))
             {
-                var history = new Core.Node.StateMachine.KeyHistories.KeyHistoryPage(view, new(HistoryScope.Key, key)).Read().Keys.Single();
+                var history = Read(view, new(HistoryScope.Key, key)).Keys.Single();
                 committed.Check(history, isFinal: true);
                 if (committed.KeysSince(page.Policies.Find(key)!.CompleteMs).Contains(Encoding.UTF8.GetString(key)))
                     page.Keys.ShouldContain(listed => listed.Key.ToArray().SequenceEqual(key));
@@ -106,6 +109,10 @@ internal sealed class HistoryRun : IDisposable
 
         _count("histories read", _read.Count);
     }
+
+    /// <summary>The comparison goes by log times, so it knows of no clock jump.</summary>
+    private static KeyHistoryReply Read(PartitionView view, KeyHistoryRequest request) =>
+        new KeyHistoryPage(view, request, ClockJumps.None, long.MaxValue / 2).Read();
 
     private string AnyKey() => $"{Prefix}{(_random.Chance(1, 2) ? "{a}" : "b")}{_random.Next(12)}";
 

@@ -123,9 +123,12 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     {
         _nextDueNs = long.MaxValue;
         var left = RevocationsPerTick;
+
+        // Renewals wait behind a large entry. They get a second to catch up, but a busy queue keeps no lease for ever.
+        var dueByNs = replica.Applies.LastLongWaitNs > nowNs - SecondNs ? nowNs - GraceNs : nowNs;
         foreach (var timer in _timers.Values)
         {
-            if (timer.NextAttemptNs <= nowNs && left-- > 0) Revoke(timer, nowNs);
+            if (timer.NextAttemptNs <= dueByNs && left-- > 0) Revoke(timer, nowNs);
             _nextDueNs = Math.Min(_nextDueNs, timer.NextAttemptNs);
         }
     }

@@ -7,7 +7,10 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
-/// <summary>Makes the automatic changes of the topology. Only the leader of the topology's record acts, and the next leader continues.</summary>
+/// <summary>
+/// Makes the automatic changes of the topology. The leader of the topology's record acts, and the next leader continues.
+/// Only clock jumps are reported by every node.
+/// </summary>
 internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
 {
     private readonly DowntimeTracker _downtimes = new();
@@ -25,6 +28,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         var node = coordinator.ThisNode;
         if (_hourBeganNs == 0) _hourBeganNs = node.NowNs;
         var away = Away();
+        if (UnlistedJump() is { } jump) Submit(new ChangeRequest.ReportJump(jump));
         if (coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) != node.Self)
         {
             _hourBeganNs = node.NowNs;
@@ -35,8 +39,27 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         var view = health.View(topology);
         var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish()
             : DeadNodePolicy.Next(topology, view, away, (ulong)node.Options.DeadNodeTimeoutMs) ?? TrialOf(topology, view);
-        if (change is null) return;
-        coordinator.Submit(new ChangeTopology(change), new RequestContext { Sink = this, Id = 0, DeadlineNs = node.NowNs + (2 * RoutedChange.TimeoutNs) });
+        if (change is not null) Submit(change);
+    }
+
+    private void Submit(ChangeRequest change) => coordinator.Submit(
+        new ChangeTopology(change),
+        new RequestContext { Sink = this, Id = 0, DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs) });
+
+    /// <summary>Returns the oldest jump of the cluster time about which this node knows more than the topology.</summary>
+    private ClockJump? UnlistedJump()
+    {
+        var node = coordinator.ThisNode;
+        if (node.Topology.Level.Number < FeatureLevel.Clocks || !node.Clock.IsAgreed) return null;
+        for (; node.Clock.Unreported.TryPeek(out var seen); node.Clock.Unreported.TryDequeue(out _))
+            if (IfNew(seen with { Witness = node.Self.Value }) is { } report) return report;
+
+        // The clocks may have been set back while the nodes were down.
+        var (logMs, nowMs) = ((long)coordinator.TimeMs, node.Clock.WallMs);
+        var isLogAhead = nowMs > 0 && logMs - nowMs > Math.Max(ClockJump.ToleranceMs, node.Options.MaxClockSkewMs);
+        return isLogAhead ? IfNew(new ClockJump(logMs, nowMs) { IsInferred = true }) : null;
+
+        ClockJump? IfNew(ClockJump report) => node.Topology.Jumps is var listed && listed.With(report) != listed ? report : null;
     }
 
     /// <summary>An hour in which a member was away begins again.</summary>

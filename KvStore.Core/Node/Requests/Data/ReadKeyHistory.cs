@@ -34,7 +34,8 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
         protected override void OnConfirmed() => ReadOnWorker(() =>
         {
             using var view = Coordinator.Reads.PinBoth(Partition);
-            Send(FrameType.KeyHistoryReply, new KeyHistoryPage(view, request).Read().Encode);
+            var node = Coordinator.ThisNode;
+            Send(FrameType.KeyHistoryReply, new KeyHistoryPage(view, request, node.Topology.Jumps, node.Clock.WallMs).Read().Encode);
         });
     }
 }

@@ -231,7 +231,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         var (policies, owner) = (Coordinator.ThisNode.Topology.Histories, call.LeaseGrant is null ? null : Author?.TokenName);
         var hasHistory = !policies.IsEmpty && Array.Exists(
             result.Writes, operation => operation.Kind == WriteOperationView.DeleteRange || policies.Find(operation.Key.Span) is not null);
-        var note = hasHistory ? new HistoryNote(Author ?? Author.Unknown).Encode() : [];
+        var note = hasHistory ? HistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
         var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
         write.Latch = latch;
         if (Shard.TryPostWrite(write)) return true;

@@ -28,13 +28,14 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
     /// <summary>About what a record takes beside its key and its value.</summary>
     public const int RecordBytes = 48;
 
+    public const int ItemBytes = 14;
+
     private const int HashBytes = 16;
 
     /// <summary>A longer key does not fit into a system key. A hash replaces its end, which moves into the value.</summary>
     private const int MaxPlainBytes = Limits.KeyBytes - 1 - HashBytes;
 
     private const int FieldBytes = 37;
-    private const int ItemBytes = 14;
     private const byte HeadPrefix = (byte)'k';
     private const byte ItemPrefix = (byte)'v';
 

@@ -55,9 +55,10 @@ internal static class HistoryState
         writer.Complete();
         Put(store, entry, PoliciesKey, value.Written);
         store.Policies = policies;
+        store.KeyHistoryIndex = entry.Version.Index.Value;
     }
 
-    public static void Put(PartitionStore store, in CommittedEntry entry, long bytes)
+    public static void Put(IRecordWriter store, in CommittedEntry entry, long bytes)
     {
         Span<byte> value = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(value, bytes);
@@ -66,9 +67,6 @@ internal static class HistoryState
 
     /// <summary>No record of a key history expires, because an expiry that can shrink would uncover older records.</summary>
     /// <param name="value">Empty deletes the record.</param>
-    public static void Put(PartitionStore store, in CommittedEntry entry, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
-    {
+    public static void Put(IRecordWriter store, in CommittedEntry entry, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry.Revision, 0, IsTombstone: value.IsEmpty));
-        store.KeyHistoryIndex = entry.Version.Index.Value;
-    }
 }

@@ -1,4 +1,5 @@
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -6,7 +7,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.KeyHistories;
 
 /// <summary>Answers a <see cref="KeyHistoryRequest"/> from a pinned state. It may block on the disk.</summary>
-internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest request)
+/// <remarks>The store has log times. The request and the reply have the times of the cluster's clock.</remarks>
+/// <param name="clockMs">What that clock shows now.</param>
+internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest request, ClockJumps jumps, long clockMs)
 {
     /// <summary>A page ends after it has read so many bytes.</summary>
     private const int PageBytes = 1 << 20;
@@ -20,7 +23,9 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         byte[] next = [];
         if (request.Scope == HistoryScope.Key) AddKey();
         else if (request.Scope != HistoryScope.Policies) next = HeadScan.Step(view.System, request.Prefix.Span, request.Cursor.Span, AddChanged);
-        return new KeyHistoryReply(_policies, request.Prefix.IsEmpty ? (ulong)HistoryState.BytesIn(view.System) : 0, next, _keys);
+        var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = Latest(policy.CompleteMs) });
+        var bytes = request.Prefix.IsEmpty ? (ulong)HistoryState.BytesIn(view.System) : 0;
+        return new KeyHistoryReply(_policies with { All = policies }, bytes, next, _keys) { ClockMs = clockMs };
     }
 
     private void AddKey()
@@ -39,29 +44,61 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
         // A compaction may have dropped the value of a record that has expired since.
         if (stored is not null && info.IsDead((long)(view.Records.LogTime >> 16))) stored = stored with { Value = null, UnreadBytes = 0 };
-        _keys.Add(new KeyHistory(request.Prefix, policy.CompleteMs, stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : []));
+        RecordedChange[] changes = stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : [];
+        _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes));
     }
 
     private bool AddChanged(HistoryHead head)
     {
         var isDeleted = request.Scope == HistoryScope.Deleted;
-        if (!head.IsOrphanOf(_policies.Find(head.Key)) && head.Items[^1].TimeMs > request.SinceMs && (!isDeleted || head.LiveUntilMs == 0))
-            _keys.Add(HistoryOf(head, isDeleted ? long.MaxValue : request.SinceMs));
+        var isAsked = !head.IsOrphanOf(_policies.Find(head.Key)) && (!isDeleted || head.LiveUntilMs == 0);
+        if (isAsked && !IsBefore(head.Items[^1], request.SinceMs))
+        {
+            var history = HistoryOf(head, isDeleted ? long.MaxValue : request.SinceMs);
+            if (history.Changes[^1].LoggedByMs > request.SinceMs) _keys.Add(history);
+        }
+
         return _bytes < PageBytes && _keys.Count < KeyHistoryReply.MaxKeys;
     }
 
+    /// <summary>Tells from the head alone whether a change was certainly made by a time.</summary>
+    private bool IsBefore(HistoryItem item, long timeMs) => item.TimeMs + jumps.MaxLagMs <= timeMs;
+
     private KeyHistory HistoryOf(HistoryHead head, long sinceMs)
     {
-        var changes = new List<RecordedChange>();
         _bytes += head.Key.Length;
-        foreach (var item in head.Items.Skip(head.Items.FindLastIndex(item => item.TimeMs <= sinceMs)))
-        {
-            Invariant.Check(view.System.TryGet(head.KeyOf(item.Slot), includeOverlay: false, out var info, out var value) && !info.IsTombstone);
-            var reader = new WireReader(value);
-            changes.Add(RecordedChange.Decode(ref reader, withValue: !request.OmitsValues));
-            _bytes += item.Bytes;
-        }
+        var skipped = Math.Max(0, head.Items.FindLastIndex(item => IsBefore(item, sinceMs)));
+        var changes = head.Items[skipped..].ConvertAll(item => ChangeOf(head, item));
 
-        return new KeyHistory(head.Key, head.CompleteMs, changes);
+        // After a trim or a purge, the history begins with its first change.
+        var first = changes[0];
+        var beginsWithFirst = skipped == 0 && first.LogMs == head.CompleteMs && first.Kind != RecordedChangeKind.Baseline;
+        var completeMs = beginsWithFirst ? first.LoggedByMs : Latest(head.CompleteMs);
+        var earlier = changes.TakeWhile(change => change.LoggedByMs <= sinceMs).Count();
+        return new KeyHistory(head.Key, completeMs, changes[Math.Max(0, earlier - 1)..]);
     }
+
+    private RecordedChange ChangeOf(HistoryHead head, HistoryItem item)
+    {
+        Invariant.Check(view.System.TryGet(head.KeyOf(item.Slot), includeOverlay: false, out var info, out var value) && !info.IsTombstone);
+        _bytes += item.Bytes;
+        var reader = new WireReader(value);
+        var stored = RecordedChange.DecodeStored(ref reader, withValue: !request.OmitsValues);
+        if (stored.Kind == RecordedChangeKind.Baseline) return stored with { LogMs = stored.TimeMs };
+
+        // The revision of a merged write has the time at which its node acknowledged it.
+        var isMerged = stored.Kind != RecordedChangeKind.Purge && stored.Revision.WallMs < stored.TimeMs;
+        var shownMs = reader.Remaining > 0 ? (long)reader.ReadUInt64() : isMerged ? stored.Revision.WallMs : stored.TimeMs;
+        var (earliestMs, latestMs) = jumps.RangeOf(shownMs, clockMs);
+        return stored with
+        {
+            TimeMs = Math.Min(shownMs, latestMs),
+            LogMs = stored.TimeMs,
+            MergedMs = isMerged ? Math.Min(stored.TimeMs, clockMs) : 0,
+            Doubt = earliestMs < latestMs ? (earliestMs, latestMs) : null,
+        };
+    }
+
+    /// <summary>Returns a time by which the log had certainly reached a log time.</summary>
+    private long Latest(long logMs) => Math.Max(logMs, jumps.RangeOf(logMs, clockMs).LatestMs);
 }

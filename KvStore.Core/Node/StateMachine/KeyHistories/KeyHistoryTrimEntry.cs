@@ -37,7 +37,8 @@ internal sealed class KeyHistoryTrimEntry : EntryHandler
         if (HistoryState.PoliciesFor(store, records) is not { } policies) return false;
         if ((((Heads?)records)?.Plan ?? PlanOf(store, policies, entry.Payload, mayWait: false)) is not { } plan) return false;
         store.Skip(entry.Payload.Length);
-        plan.Apply(store, entry, default);
+        plan.Write(store, entry, default);
+        plan.Finish(store, entry);
         return true;
     }
 

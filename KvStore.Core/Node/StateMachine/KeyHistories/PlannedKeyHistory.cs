@@ -11,13 +11,31 @@ namespace KvStore.Core.Node.StateMachine.KeyHistories;
 /// </summary>
 internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies policies)
 {
-    /// <summary>An entry is applied in memory. So beyond this, it notes only the sizes of the values that it replaces first.</summary>
-    private const int MaxBaselineBytes = 32 << 20;
+    /// <summary>A change stores the clock's time only if the log time is further ahead.</summary>
+    private const long MaxLogLeadMs = 1_000;
+
+    /// <summary>Copying so many bytes takes about as long as writing a record.</summary>
+    private const int BytesPerRecord = 1 << 10;
 
     private readonly List<Planned> _planned = [];
     private Dictionary<ReadOnlyMemory<byte>, Planned>? _byKey;
     private long _bytes;
-    private int _baselineBytes;
+
+    /// <summary>Beyond this, the entry notes only the sizes of the values that it replaces first.</summary>
+    private int _baselineRoom = HistoryPolicy.BaselineBytes;
+    private HistoryPolicies? _trimmed;
+
+    /// <summary>About how many records <see cref="Write"/> costs.</summary>
+    public long Records { get; private set; }
+
+    /// <summary>Notes what the <see cref="HistoryNote"/> of a write means for its plan. Call it first.</summary>
+    public void ReadNote(WriteOperations operations)
+    {
+        var note = HistoryNote.Of(operations);
+        if (note.ClockMs != 0) _baselineRoom = HistoryPolicy.BaselineBytesAtLevel4;
+        if (note.IsPurge && operations.MoveNext() && operations.Current.Kind == WriteKind.Check)
+            Read(operations.Current.Key.ToArray(), isPurge: true);
+    }
 
     /// <summary>Notes that the entry may change a key.</summary>
     /// <param name="isPurge">Whether the entry drops its history.</param>
@@ -26,9 +44,14 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (policies.Find(key) is null || Find(key) is not null) return;
         var planned = ReadHead(key);
         planned.IsPurged = isPurge;
-        if (!isPurge && planned.Head?.IsOrphanOf(planned.Policy) == false) return;
-        var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, MaxBaselineBytes - _baselineBytes));
-        _baselineBytes += stored?.Value?.Length ?? 0;
+        var continues = !isPurge && planned.Head?.IsOrphanOf(planned.Policy) == false;
+        var items = planned.Head?.Items.Count ?? 0;
+        var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
+        Records += 2 + dropped + (items * HistoryHead.ItemBytes / BytesPerRecord);
+        if (continues) return;
+        var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom));
+        _baselineRoom -= stored?.Value?.Length ?? 0;
+        Records += (stored?.Value?.Length ?? 0) / BytesPerRecord;
         planned.Baseline = stored is { Lease: 0 } ? BaselineOf(stored, planned.Policy!) : null;
     }
 
@@ -42,20 +65,25 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (Find(key) is { } planned) planned.Written = (value, info);
     }
 
-    /// <summary>Writes the histories. The caller publishes them.</summary>
-    public void Apply(PartitionStore store, in CommittedEntry entry, HistoryNote note)
+    /// <summary>Writes the heads and changes to the store, or to a staged entry. <see cref="Finish"/> follows.</summary>
+    public void Write(IRecordWriter store, in CommittedEntry entry, HistoryNote note)
     {
         var before = _bytes;
-        var next = policies;
         for (var i = 0; i < _planned.Count; i++)
         {
             var planned = _planned[i];
-            if (planned.Cutoff is not { } cutoff) Record(store, entry, planned, note.Author, (uint)i);
-            else if (planned.Head is { } head) next = Trim(store, entry, head, cutoff, next);
+            if (planned.Cutoff is not { } cutoff) Record(store, entry, planned, note, (uint)i);
+            else if (planned.Head is { } head) Trim(store, entry, head, cutoff);
         }
 
         if (_bytes != before) HistoryState.Put(store, entry, _bytes);
-        if (!ReferenceEquals(next, policies)) HistoryState.Put(store, entry, next);
+    }
+
+    /// <summary>Makes the changes that only the shard may make. The caller publishes them.</summary>
+    public void Finish(PartitionStore store, in CommittedEntry entry)
+    {
+        if (_planned.Count > 0) store.KeyHistoryIndex = entry.Version.Index.Value;
+        if (_trimmed is not null) HistoryState.Put(store, entry, _trimmed);
     }
 
     /// <summary>Describes a record that has not changed since the history is complete.</summary>
@@ -88,22 +116,22 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         return planned;
     }
 
-    private void Record(PartitionStore store, in CommittedEntry entry, Planned planned, Author author, uint number)
+    private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, HistoryNote note, uint number)
     {
         var (nowMs, policy) = ((long)(entry.LogTime >> 16), planned.Policy!);
         var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
         var wasLive = head is null ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
-        if (ChangeOf(planned, wasLive, nowMs, author) is not { } change) return;
+        if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change) return;
 
         _bytes -= planned.Head?.Bytes ?? 0;
         if (head is null)
         {
             if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
             head = new HistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
-            if (!planned.IsPurged && planned.Baseline is { } baseline) Append(store, entry, head, policy, baseline);
+            if (!planned.IsPurged && planned.Baseline is { } baseline) Append(store, entry, head, policy, baseline, clockMs: 0);
         }
 
-        Append(store, entry, head, policy, change);
+        Append(store, entry, head, policy, change, nowMs - note.ClockMs > MaxLogLeadMs ? note.ClockMs : 0);
         head.LastIndex = entry.Version.Index.Value;
         head.LiveUntilMs = change.Found ? (long?)change.ExpiresAtMs ?? long.MaxValue : 0;
         Store(store, entry, head);
@@ -129,11 +157,14 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         };
     }
 
-    private static void Append(PartitionStore store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change)
+    /// <param name="clockMs">It follows the change unless it is 0.</param>
+    private static void Append(
+        IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change, long clockMs)
     {
         var value = SpareBuffers.Rent();
         var writer = new WireWriter(value);
-        RecordedChange.Encode(ref writer, change);
+        RecordedChange.EncodeStored(ref writer, change);
+        if (clockMs != 0) writer.UInt64((ulong)clockMs);
         writer.Complete();
 
         var bytes = HistoryHead.BytesOf(value.Written);
@@ -145,29 +176,30 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         SpareBuffers.Return(value);
     }
 
-    /// <summary>Returns the policies afterwards. Without its head, nothing shows that a key has changed, so they must say it.</summary>
-    private HistoryPolicies Trim(PartitionStore store, in CommittedEntry entry, HistoryHead head, HistoryCutoff cutoff, HistoryPolicies current)
+    /// <summary>Without its head, nothing shows that a key has changed, so the policies must say it.</summary>
+    private void Trim(IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryCutoff cutoff)
     {
+        var current = _trimmed ?? policies;
         var policy = current.Find(head.Key);
         var excess = head.ExcessAt(policy, cutoff);
-        if (excess == 0) return current;
+        if (excess == 0) return;
         var lastMs = Math.Max(head.Items[^1].TimeMs, head.LiveUntilMs <= (long)(entry.LogTime >> 16) ? head.LiveUntilMs : 0);
         var isForgotten = excess == head.Items.Count && !head.IsOrphanOf(policy) && lastMs > policy!.CompleteMs;
 
         _bytes -= head.Bytes;
         Drop(store, entry, head, excess);
         Store(store, entry, head);
-        return isForgotten ? current.With(policy! with { CompleteMs = lastMs }) : current;
+        if (isForgotten) _trimmed = current.With(policy! with { CompleteMs = lastMs });
     }
 
-    private static void Drop(PartitionStore store, in CommittedEntry entry, HistoryHead head, int oldest, bool reusesFirst = false)
+    private static void Drop(IRecordWriter store, in CommittedEntry entry, HistoryHead head, int oldest, bool reusesFirst = false)
     {
         for (var i = reusesFirst ? 1 : 0; i < oldest; i++) HistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
         head.Items.RemoveRange(0, oldest);
         if (oldest > 0 && head.Items.Count > 0) head.CompleteMs = Math.Max(head.CompleteMs, head.Items[0].TimeMs);
     }
 
-    private void Store(PartitionStore store, in CommittedEntry entry, HistoryHead head)
+    private void Store(IRecordWriter store, in CommittedEntry entry, HistoryHead head)
     {
         var value = SpareBuffers.Rent();
         if (head.Items.Count > 0) head.Encode(value);

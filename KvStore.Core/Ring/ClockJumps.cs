@@ -1,0 +1,87 @@
+using System.Collections.Immutable;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Ring;
+
+/// <summary>The last steps of the cluster time, oldest first. They say how far a recorded time can be trusted.</summary>
+/// <remarks>
+/// The jumps divide the past into periods, in each of which the clock ran evenly. If the later jumps do not cancel out,
+/// either that period's clock or the present one is wrong. So a time of that period is known only as a range.
+///
+/// A node whose virtual machine was paused sees a jump that the others do not. So a jump counts when a second node
+/// confirms it.
+/// </remarks>
+internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
+{
+    public const int MaxCount = 16;
+
+    /// <summary>The nodes notice a jump within this time of each other.</summary>
+    private const long MarginMs = 1_000;
+
+    private readonly ClockJump[] _confirmed = [.. all.Where(jump => jump.Witness == 0)];
+
+    public static ClockJumps None { get; } = new([]);
+
+    public ImmutableArray<ClockJump> All => all;
+
+    /// <summary>The most by which a recorded time can be too early.</summary>
+    public long MaxLagMs => _confirmed.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));
+
+    /// <summary>Adds a report. Returns this list if the report says nothing new.</summary>
+    public ClockJumps With(ClockJump report)
+    {
+        if (all.FirstOrDefault(report.Matches) is { } known)
+        {
+            var confirms = known.Witness != 0 && known.Witness != report.Witness;
+            return confirms ? new(all.Replace(known, known with { Witness = 0 })) : this;
+        }
+
+        if (report.IsInferred && Explains(report.FromMs)) return this;
+        var kept = all.Length < MaxCount ? all : all.Remove(all.FirstOrDefault(jump => jump.Witness != 0) ?? all[0]);
+        return new(kept.Add(report));
+    }
+
+    /// <summary>Returns between which times the cluster's clock has shown a time. Both are equal if there is no doubt.</summary>
+    /// <param name="nowMs">What the clock shows now.</param>
+    public (long EarliestMs, long LatestMs) RangeOf(long shownMs, long nowMs)
+    {
+        var (earliestMs, latestMs) = (long.MaxValue, long.MinValue);
+        var period = new Period(EndMs: nowMs, LagMs: 0, IsLagKnown: true);
+        for (var next = _confirmed.Length; next >= 0; next--)
+        {
+            var begin = next > 0 ? _confirmed[next - 1] : null;
+            if (shownMs >= (begin?.ToMs ?? 0) - MarginMs && shownMs <= period.EndMs + MarginMs)
+            {
+                // The jumps before the oldest one may have been dropped.
+                var isForgotten = begin is null && _confirmed.Length == MaxCount;
+                var range = isForgotten ? (0, period.EndMs + period.LagMs) : period.RangeOf(shownMs);
+                (earliestMs, latestMs) = (Math.Min(earliestMs, range.Item1), Math.Max(latestMs, range.Item2));
+            }
+
+            if (begin is not null) period = period.Before(begin);
+        }
+
+        // A time in the future, or one that the clock has skipped, comes from a jump that is not listed.
+        return earliestMs <= latestMs ? (earliestMs, latestMs) : (0, nowMs);
+    }
+
+    /// <summary>Whether the clock has shown a time, and was then set back.</summary>
+    private bool Explains(long logMs) => all.Any(jump => jump.ToMs < jump.FromMs && logMs <= jump.FromMs + ClockJump.ToleranceMs);
+
+    /// <param name="EndMs">Its end, on its own clock.</param>
+    /// <param name="LagMs">How far its clock was behind the present one.</param>
+    private readonly record struct Period(long EndMs, long LagMs, bool IsLagKnown)
+    {
+        public Period Before(ClockJump begin) =>
+            new(begin.FromMs, LagMs + begin.ToMs - begin.FromMs, IsLagKnown && !begin.IsInferred);
+
+        public (long, long) RangeOf(long shownMs)
+        {
+            if (Math.Abs(LagMs) <= ClockJump.ToleranceMs) return (shownMs, shownMs);
+            if (LagMs > 0) return (shownMs, shownMs + LagMs);
+            var endMs = Math.Max(EndMs, shownMs) + LagMs;
+            var earliestMs = shownMs > endMs && !IsLagKnown ? 0 : Math.Max(0, shownMs + LagMs);
+            return (earliestMs, Math.Max(earliestMs, Math.Min(shownMs, endMs)));
+        }
+    }
+}

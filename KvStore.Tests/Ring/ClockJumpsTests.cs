@@ -1,0 +1,43 @@
+using KvStore.Core.Ring;
+using KvStore.Protocol.Messages;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Ring;
+
+/// <summary>What the list of clock jumps says about a recorded time. Times are in seconds.</summary>
+internal sealed class ClockJumpsTests
+{
+    [TestCase(900, 2_000, 900, 900)]
+    [TestCase(4_605, 2_000, 1_005, 1_010)]
+    [TestCase(1_500, 2_000, 1_500, 1_500)]
+    [TestCase(4_605, 9_000, 1_005, 4_605)]
+    [TestCase(3_000, 2_000, 0, 2_000)]
+    public void After_ten_seconds_of_being_an_hour_ahead_only_those_seconds_are_in_doubt(long shown, long now, long earliest, long latest) =>
+        Of((1_000, 4_600), (4_610, 1_010)).RangeOf(shown * 1_000, now * 1_000).ShouldBe((earliest * 1_000, latest * 1_000));
+
+    [TestCase(60, 500, 560)]
+    [TestCase(-60, 440, 500)]
+    public void A_single_step_leaves_earlier_times_in_doubt_by_its_size(long step, long earliest, long latest) =>
+        Of((1_000, 1_000 + step)).RangeOf(500_000, 2_000_000).ShouldBe((earliest * 1_000, latest * 1_000));
+
+    [Test]
+    public void A_jump_that_only_one_node_has_seen_does_not_count()
+    {
+        var paused = ClockJumps.None.With(new ClockJump(1_000_000, 1_060_000, Witness: 2));
+        paused.With(new ClockJump(1_000_000, 1_060_000, Witness: 2)).ShouldBeSameAs(paused);
+        paused.RangeOf(500_000, 2_000_000).ShouldBe((500_000, 500_000));
+        paused.With(new ClockJump(1_000_200, 1_060_200, Witness: 3)).RangeOf(500_000, 2_000_000).ShouldBe((500_000, 560_000));
+    }
+
+    [Test]
+    public void A_full_list_trusts_no_time_before_its_oldest_jump()
+    {
+        var jumps = Of([.. Enumerable.Range(1, 20).Select(n => (n * 1_000L, (n * 1_000L) + (n % 2 == 0 ? -10 : 10)))]);
+        jumps.All.Length.ShouldBe(ClockJumps.MaxCount);
+        jumps.RangeOf(1_500_000, 30_000_000).ShouldBe((0, 5_000_000));
+    }
+
+    private static ClockJumps Of(params (long From, long To)[] steps) =>
+        steps.Aggregate(ClockJumps.None, (jumps, step) => jumps.With(new ClockJump(step.From * 1_000, step.To * 1_000)));
+}
