@@ -21,7 +21,7 @@ internal static class KeyChangeDocument
     /// <param name="sinceMs">0 for all.</param>
     public static IEnumerable<(RecordedChange Change, RecordedChange? Before)> NewestFirst(KeyHistory history, long sinceMs) => history.Changes
         .Select((change, at) => (change, at == 0 ? null : history.Changes[at - 1]))
-        .Where(pair => sinceMs == 0 || pair.change.TimeMs > sinceMs)
+        .Where(pair => sinceMs == 0 || pair.change.LoggedByMs > sinceMs)
         .Reverse();
 
     public static DocumentWriter Json(KeyHistory history, RecordedChange change) => new DocumentWriter(Schema, ok: true)
@@ -37,14 +37,16 @@ internal static class KeyChangeDocument
         .BytesOrNull("value", change.Value)
         .Number("value_bytes", change.Found ? change.ValueBytes : null)
         .Moment("expires_at", (long?)change.ExpiresAtMs)
-        .Moment("complete_since", history.CompleteSinceMs);
+        .Moment("complete_since", history.CompleteSinceMs)
+        .Moment("merged_at", change.MergedMs == 0 ? null : change.MergedMs)
+        .Flag("time_in_doubt", change.Doubt is not null);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "One change in the history of a key.",
         [
             RecordFields.Key,
             new("change", Shape.OneOf("put", "delete", "purge", "baseline"), "baseline is the record from before the history began"),
-            new("time", Shape.Moment, "when the change entered the log"),
+            new("time", Shape.Moment, "when the change was made, by the cluster's clock"),
             .. RecordFields.RevisionFields("the record, or of its deletion"),
             new("by", Shape.Text, "human-readable author"),
             new("token", Shape.Text.OrNull(), "the author's token"),
@@ -55,6 +57,8 @@ internal static class KeyChangeDocument
             new("value_bytes", Shape.Integer.OrNull(), "the size of the value"),
             new("expires_at", Shape.Moment.OrNull(), "when that record expires; null: never"),
             new("complete_since", Shape.Moment, "the key's history has every change after this time"),
+            new("merged_at", Shape.Moment.OrNull(), "when a fast write that its node had acknowledged alone reached the log"),
+            new("time_in_doubt", Shape.Flag, "whether the clocks have jumped, so that the time may be wrong"),
         ],
         optional: [new("diff", Shape.Text, "with --diff: human-readable changed lines")]);
 }

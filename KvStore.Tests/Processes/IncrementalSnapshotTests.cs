@@ -76,19 +76,6 @@ internal sealed class IncrementalSnapshotTests
     }
 
     [Test]
-    public void A_saved_record_that_has_expired_deletes_nothing([Values("--key", "--prefix")] string option)
-    {
-        var key = $"expired{option}/";
-        _cluster.Done("put", key, "old", "--ttl", "3s");
-        Save();
-        Eventually.Holds(() => _cluster.Operate("get", key, "--quorum").ExitCode == 3);
-        _cluster.With(key, "live");
-        var restored = _cluster.Operate("snapshot", "restore", _directory, "--at", "latest", option, key, "--overwrite");
-        restored.Error.ShouldMatch("has expired by now|has no key");
-        _cluster.OutputOf("get", key, "--quorum").ShouldBe("live");
-    }
-
-    [Test]
     public async Task A_backup_token_changes_nothing_and_gains_no_other_token()
     {
         var writer = _cluster.OutputOf("token", "create", "writer");

@@ -76,7 +76,7 @@ internal sealed class RollbackTests
     public async Task A_token_sees_no_history_outside_its_prefixes_and_changes_no_policy()
     {
         foreach (var prefix in (string[])["mine/", "theirs/"]) _cluster.Done("history", "enable", prefix);
-        await _client.PutAsync("theirs/k", "secret");
+        foreach (var key in (string[])["theirs/k", "mine/k", "mine/k"]) await _client.PutAsync(key, "secret");
         var token = _cluster.OutputOf("token", "create", "mine", "--prefix", "mine/");
         string[][] refused =
         [
@@ -126,7 +126,7 @@ internal sealed class RollbackTests
 
         await _client.DeleteAsync("one/k");
         _cluster.OutputOf("get", "one/k", "--at", time).ShouldStartWith("a\n");
-        _cluster.OutputOf("history", "show", "one/k").ShouldContain(@"a\x0a\x1b[31m");
+        _cluster.OutputOf("history", "show", "one/k").ShouldContain(@"a\n\x1b[31m");
         _cluster.OutputOf("history", "show", "--prefix", "one/", "--since", time, "--diff").ShouldContain("one/k\n  - b\n  + c\n");
 
         await _client.PutAsync("one/created", "x");

@@ -45,7 +45,7 @@ internal static class HistoryRoutes
 
     private static async ValueTask<HttpResponse> GetAsync(ApiRequest request)
     {
-        var sinceMs = SinceOf(request);
+        var sinceMs = await SinceOfAsync(request, request.Key);
         var history = await request.Calls.Histories.ReadAsync(request.Key, sinceMs, request.Get(s_keysOnly) ?? false);
         return await RenderAsync(request, [history], sinceMs);
     }
@@ -53,12 +53,13 @@ internal static class HistoryRoutes
     private static async ValueTask<HttpResponse> ListAsync(ApiRequest request)
     {
         var scope = request.Get(s_deleted) == true ? HistoryScope.Deleted : HistoryScope.Prefix;
-        var first = new KeyHistoryRequest(scope, request.Bytes(Parameters.Prefix) ?? [])
+        var prefix = request.Bytes(Parameters.Prefix) ?? [];
+        if (prefix.Length > Limits.KeyBytes) throw ApiErrors.Invalid($"a prefix has at most {Limits.KeyBytes} bytes");
+        var first = new KeyHistoryRequest(scope, prefix)
         {
-            SinceMs = SinceOf(request),
+            SinceMs = await SinceOfAsync(request, prefix),
             OmitsValues = request.Get(s_keysOnly) ?? false,
         };
-        if (first.Prefix.Length > Limits.KeyBytes) throw ApiErrors.Invalid($"a prefix has at most {Limits.KeyBytes} bytes");
         if (request.Text(s_cursor) is { Length: > 0 } text)
         {
             first = ScanDocument.TryParseCursor(text, out var cursor) && cursor.Length >= sizeof(ushort)
@@ -80,8 +81,14 @@ internal static class HistoryRoutes
         return await RenderAsync(request, histories, first.SinceMs) with { Headers = [("Kvd-Cursor", more)] };
     }
 
-    private static long SinceOf(ApiRequest request) =>
-        request.Get(s_since) is < 0 and var age ? Math.Max(0, (long)request.Node.Host.TimeMs + age) : request.Get(s_since) ?? 0;
+    /// <summary>An age counts from the cluster's clock, which may be behind the log time.</summary>
+    private static async Task<long> SinceOfAsync(ApiRequest request, ReadOnlyMemory<byte> prefix)
+    {
+        var since = request.Get(s_since) ?? 0;
+        if (since >= 0) return since;
+        var clockMs = (await request.Calls.Histories.PoliciesAsync(prefix)).ClockMs;
+        return Math.Max(0, (clockMs > 0 ? clockMs : (long)request.Node.Host.TimeMs) + since);
+    }
 
     private static async ValueTask<HttpResponse> RenderAsync(ApiRequest request, List<KeyHistory> histories, long sinceMs)
     {

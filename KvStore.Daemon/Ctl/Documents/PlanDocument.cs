@@ -8,6 +8,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
 {
     public const string Schema = "kvd.key-plan/1";
 
+    public IReadOnlyList<SkippedKey> Skipped { get; init; } = [];
+
     public static Field[] Fields =>
     [
         new("plan", Shape.Flag, "whether this was a dry run"),
@@ -20,16 +22,21 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
             new Field("key", Shape.Bytes, "the key"),
             new Field("diff", Shape.Text.OrNull(), "human-readable changed lines; null without --diff or a terminal"))),
             "the changes in key order; a restore lists them only in a dry run"),
+        new("skipped", Shape.Wide, "keys that are left as they are, although they lack their wanted state; the exit status is then 10"),
+        new("skipped_keys", Shape.List(Shape.Object(
+            new Field("key", Shape.Bytes, "the key"),
+            new Field("reason", Shape.Text, "human-readable reason"))),
+            "the first 1,000 of them"),
     ];
 
     public string ChangesText => string.Concat(Changes.Select(change =>
         $"{change.Action,-8}{KeyText.Display(change.Key.Span)}\n{ValueDiff.Indented(change.Diff)}"));
 
-    public string CountsText =>
-        $"{(IsPlan ? "Nothing was changed. Records that would be added" : "Records added")}: {HumanText.Count(Counts.Added)}, "
-        + $"replaced: {HumanText.Count(Counts.Replaced)}, deleted: {HumanText.Count(Counts.Deleted)}, kept: {HumanText.Count(Counts.Kept)}.\n";
+    public string CountsText => (IsPlan ? "Nothing was changed.\n" : "") + HumanText.Wrap(
+        $"{(IsPlan ? "Records that would be added" : "Records added")}: {HumanText.Count(Counts.Added)}, "
+        + $"replaced: {HumanText.Count(Counts.Replaced)}, deleted: {HumanText.Count(Counts.Deleted)}, kept: {HumanText.Count(Counts.Kept)}.");
 
-    public static PlanDocument Of(KeyPlan plan, bool isPlan) => new(isPlan, plan.Counts, plan.Changes);
+    public static PlanDocument Of(KeyPlan plan, bool isPlan) => new(isPlan, plan.Counts, plan.Changes) { Skipped = plan.Skipped };
 
     public string Text() => ChangesText + CountsText;
 
@@ -41,7 +48,9 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         .Wide("replaced", (ulong)Counts.Replaced)
         .Wide("deleted", (ulong)Counts.Deleted)
         .Wide("kept", (ulong)Counts.Kept)
-        .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span).Text("diff", change.Diff));
+        .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span).Text("diff", change.Diff))
+        .Wide("skipped", (ulong)Counts.Skipped)
+        .List("skipped_keys", Skipped, (item, skipped) => item.Bytes("key", skipped.Key.Span).Text("reason", skipped.Reason));
 
     public static string JsonSchema() => Shape.Document(Schema, ok: true, "The changes of a sync, an edit or a rollback, or the dry run of an import.", Fields);
 }

@@ -2,7 +2,7 @@ using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Input;
 
-/// <summary>The question before a change whose target an empty shell variable may have chosen.</summary>
+/// <summary>The question before a change that may not be what the user meant.</summary>
 internal static class Confirmation
 {
     public static bool CanAsk(CtlContext context) => context.Streams is { InIsTerminal: true, ErrorIsTerminal: true };
@@ -16,6 +16,14 @@ internal static class Confirmation
         using var input = new ShortInput(context, "an answer");
         if ((await input.NextLineAsync())?.Trim().ToLowerInvariant() is not ("y" or "yes"))
             throw new UsageException("the answer is not yes; nothing was changed");
+    }
+
+    /// <summary>Warns of a doubt, if there is one, and asks on a terminal.</summary>
+    /// <param name="asks">False after --yes, and in a dry run.</param>
+    public static Task WarnAsync(CtlContext context, string? doubt, bool asks)
+    {
+        if (doubt is not null) context.Say($"kvctl: {doubt}");
+        return doubt is not null && asks ? AskAsync(context, "Continue?") : Task.CompletedTask;
     }
 
     /// <summary>Asks if a variable that names the cluster is empty.</summary>

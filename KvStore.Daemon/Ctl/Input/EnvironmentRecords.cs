@@ -41,6 +41,8 @@ internal static class EnvironmentRecords
             puts[name] = new WriteOperation(WriteKind.Put, key, Encoding.UTF8.GetBytes(value!));
         }
 
+        if (faults.Count > 0 && FormatGuess.AdviceFor(text, expectsJson: false) is { } advice)
+            throw new FormatException($"{faults[0]}\n  {advice}");
         warnings.ForEach(warn);
         return faults.Count == 0 ? puts : throw new FormatException(string.Join("\n  ", faults));
     }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using System.Text.Unicode;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Protocol.Messages;
@@ -18,8 +19,19 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     /// <summary>The real paths of the directories that are being read, from the root on. Each ends with a slash.</summary>
     private readonly List<string> _open = [];
 
-    /// <summary>Whether a file of one line loses its line break, which an editor has added.</summary>
+    /// <summary>Whether a text file of one line loses its line break and its byte order mark, which an editor has added.</summary>
     public bool Trims { get; init; }
+
+    public required PathPatterns Excluded { get; init; }
+
+    /// <summary>Gets each doubt about a file that is stored anyway.</summary>
+    public required Action<string> Warn { get; init; }
+
+    /// <summary>The relative paths of the directories without any entry. Git leaves a submodule so until it is checked out.</summary>
+    public List<string> EmptyFolders { get; } = [];
+
+    /// <summary>Whether it has found a file other than those that only keep an empty directory in git.</summary>
+    public bool HasContent { get; private set; }
 
     /// <summary>It skips no file silently, because --prune would then delete its key.</summary>
     /// <exception cref="FormatException">It names the file that cannot be used.</exception>
@@ -45,6 +57,7 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     {
         cancellation.ThrowIfCancellationRequested();
         var path = Path.Join(directory, name);
+        if (name.Length > 0 && Excluded.Match(name, Directory.Exists(path))) return;
         try
         {
             var real = RealPathOf(path);
@@ -56,7 +69,8 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new FormatException($"cannot use '{path}': {e.Message}", e);
+            var otherwise = name.Length > 0 ? ". --exclude leaves a file out" : "";
+            throw new FormatException($"cannot use '{path}': {e.Message.TrimEnd('.')}{otherwise}", e);
         }
     }
 
@@ -65,8 +79,12 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (_open.Contains(real)) throw new IOException("it is a link to a directory that contains it. Delete it");
         _wanted.Charge(name.Length);
         _open.Add(real);
-        foreach (var entry in Directory.GetFileSystemEntries(real).Select(Path.GetFileName).Order(StringComparer.Ordinal))
-            if (entry != Skipped) Visit(Path.Join(name, entry));
+        var entries = Directory.GetFileSystemEntries(real).Select(entry => Path.GetFileName(entry)).Where(entry => entry != Skipped).ToList();
+        if (entries.Count == 0) EmptyFolders.Add(name);
+
+        // Kubernetes keeps the files of a volume in a dated directory, and links their names into it through ..data.
+        if (new FileInfo(Path.Join(real, "..data")).LinkTarget is not null) entries.RemoveAll(entry => entry.StartsWith("..", StringComparison.Ordinal));
+        foreach (var entry in entries.Order(StringComparer.Ordinal)) Visit(Path.Join(name, entry));
         _open.Remove(real);
     }
 
@@ -77,7 +95,20 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (key.Length > Limits.KeyBytes) throw new IOException($"its key would have more than {Limits.KeyBytes} bytes. Shorten its path");
         if (new FileInfo(real).Length > Limits.ValueBytes) throw new IOException($"a value has at most {Limits.ValueBytes >> 20} MiB. Move it away");
         ReadOnlyMemory<byte> value = InputFile.ReadBytes(real);
-        if (Trims && !value.IsEmpty && value.Span.IndexOf((byte)'\n') == value.Length - 1) value = value[..^(value.Span.EndsWith("\r\n"u8) ? 2 : 1)];
-        _wanted.Add(new WriteOperation(WriteKind.Put, key, value));
+        if (value.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
+            Warn($"'{Path.Join(directory, name)}' is a pointer of Git LFS, not the file itself: run 'git lfs pull'");
+        if (Trims && value.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
+            Warn($"'{Path.Join(directory, name)}' is UTF-16, and is not trimmed: save it as UTF-8");
+        HasContent |= Path.GetFileName(name) is not (".gitkeep" or ".keep" or ".gitignore");
+        _wanted.Add(new WriteOperation(WriteKind.Put, key, Trims ? Trimmed(value) : value));
+    }
+
+    /// <summary>Returns any other file than one line of text unchanged.</summary>
+    private static ReadOnlyMemory<byte> Trimmed(ReadOnlyMemory<byte> file)
+    {
+        var line = file[(file.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0)..];
+        if (line.Span.EndsWith("\n"u8)) line = line[..^(line.Span.EndsWith("\r\n"u8) ? 2 : 1)];
+        var hasControls = line.Span.ContainsAnyInRange<byte>(0, 8) || line.Span.ContainsAnyInRange<byte>(10, 31);
+        return hasControls || !Utf8.IsValid(line.Span) ? file : line;
     }
 }

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -19,9 +20,13 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>Each of the records that are read together may have 16 MiB.</summary>
     private const int ReadAtOnce = 32;
 
+    /// <summary>Further keys that are skipped are only counted.</summary>
+    private const int MaxSkipped = 1_000;
+
     /// <summary>By the key as Latin-1, which gives each byte a character of its own.</summary>
     private readonly Dictionary<string, Stored> _stored = [];
-    private readonly List<PlannedChange> _changes = [];
+    private readonly Dictionary<string, Planned> _planned = [];
+    private readonly List<SkippedKey> _skipped = [];
     private long _valueBytes;
     private long _diffBytes;
 
@@ -33,14 +38,14 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>The stored keys that were not wanted so far.</summary>
     public IEnumerable<byte[]> OtherKeys => _stored.Keys.Select(Encoding.Latin1.GetBytes);
 
-    /// <summary>The first key that was wanted, but has a lease.</summary>
-    public byte[]? LeasedKey { get; private set; }
+    public IReadOnlyList<SkippedKey> Skipped => _skipped;
 
     /// <summary>The changes in key order.</summary>
-    public IReadOnlyList<PlannedChange> Changes => [.. _changes.OrderBy(change => change.Key, KeyComparer.Instance)];
-
-    /// <summary>Whether a byte is a letter or a digit. A prefix that ends with one also covers longer names.</summary>
-    public static bool IsInName(byte letter) => char.IsAsciiLetterOrDigit((char)letter) || letter >= 0x80;
+    public IReadOnlyList<PlannedChange> Changes => detail == PlanDetail.Counts ? [] :
+    [
+        .. _planned.OrderBy(planned => planned.Key, StringComparer.Ordinal)
+            .Select(planned => new PlannedChange(planned.Value.Action, Encoding.Latin1.GetBytes(planned.Key), planned.Value.Diff)),
+    ];
 
     /// <summary>Reads the stored records with a prefix.</summary>
     public async Task ScanAsync(KvClient client, byte[] prefix, CtlContext context)
@@ -78,9 +83,15 @@ internal sealed class KeyPlan(PlanDetail detail)
             return Note("add", new Stored { Value = [] }, put with { Condition = WriteCondition.IfAbsent });
         }
 
-        if (stored.IsLeased) LeasedKey ??= put.Key.ToArray();
+        if (stored.IsLeased && replaces)
+        {
+            Counts = Counts with { Kept = Counts.Kept + 1 };
+            Skip(put.Key.Span, $"'{KeyText.Display(put.Key.Span)}' has a lease, so it belongs to a running program");
+            return null;
+        }
+
         var isEqual = stored.ValueHash == XxHash128.HashToUInt128(put.Value.Span) && stored.ExpiresAtMs == put.ExpiresAtMs && put.TtlMs == 0;
-        if (!replaces || stored.IsLeased || isEqual)
+        if (!replaces || isEqual)
         {
             Counts = Counts with { Kept = Counts.Kept + 1 };
             return null;
@@ -90,13 +101,52 @@ internal sealed class KeyPlan(PlanDetail detail)
         return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
     }
 
-    /// <summary>Leaves a key as it is. Returns whether it has a record.</summary>
-    public bool Keep(ReadOnlySpan<byte> key)
+    /// <summary>Whether a key that was read has a record without a lease, and was not wanted so far.</summary>
+    public bool Has(ReadOnlySpan<byte> key) => RevisionOf(key) is { IsNone: false };
+
+    /// <summary>Leaves a key as it is, and withdraws its write if it has one.</summary>
+    public void Keep(ReadOnlySpan<byte> key)
     {
-        if (!_stored.Remove(Encoding.Latin1.GetString(key))) return false;
+        var name = Encoding.Latin1.GetString(key);
+        var isPlanned = _planned.Remove(name, out var planned);
+        if (!isPlanned && !_stored.Remove(name)) return;
+        Counts = planned.Action switch
+        {
+            "add" => Counts with { Added = Counts.Added - 1 },
+            "replace" => Counts with { Replaced = Counts.Replaced - 1 },
+            "delete" => Counts with { Deleted = Counts.Deleted - 1 },
+            _ => Counts,
+        };
         Counts = Counts with { Kept = Counts.Kept + 1 };
+    }
+
+    /// <summary>As <see cref="Keep"/>, for a key that cannot get the wanted record. The command then does not succeed.</summary>
+    public void Skip(ReadOnlySpan<byte> key, string reason)
+    {
+        Keep(key);
+        Counts = Counts with { Skipped = Counts.Skipped + 1 };
+        if (_skipped.Count < MaxSkipped) _skipped.Add(new SkippedKey(key.ToArray(), reason));
+    }
+
+    /// <summary>Skips a key whose wanted record has expired. To write that record would delete the present one.</summary>
+    public void SkipExpired(ReadOnlySpan<byte> key) =>
+        Skip(key, $"the old record of '{KeyText.Display(key)}' has expired by now, so it cannot return");
+
+    /// <summary>Withdraws a planned put if its record has expired meanwhile, and returns whether it has.</summary>
+    public bool WithdrawIfExpired(in WriteOperation write, ulong nowMs)
+    {
+        if (write.ExpiresAtMs == 0 || write.ExpiresAtMs > nowMs) return false;
+        if (write.Condition.Kind == ConditionKind.IfAbsent) Keep(write.Key.Span);
+        else SkipExpired(write.Key.Span);
         return true;
     }
+
+    /// <summary>Returns the condition of a key's write, or null if the plan has none.</summary>
+    public WriteCondition? ConditionOf(ReadOnlySpan<byte> key) =>
+        _planned.TryGetValue(Encoding.Latin1.GetString(key), out var planned) ? planned.Condition : null;
+
+    /// <summary>Returns the size of the value that a key's write replaces.</summary>
+    public int OldBytesOf(ReadOnlySpan<byte> key) => _planned.GetValueOrDefault(Encoding.Latin1.GetString(key)).OldBytes;
 
     /// <summary>Ends the plan, and returns the deletions of the stored keys that were not wanted.</summary>
     /// <param name="prunes">If not, those keys are kept.</param>
@@ -126,9 +176,11 @@ internal sealed class KeyPlan(PlanDetail detail)
     {
         var diff = detail == PlanDetail.Values ? ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span) : null;
         _diffBytes += 2L * (diff?.Length ?? 0);
-        if (detail != PlanDetail.Counts) _changes.Add(new PlannedChange(action, write.Key.ToArray(), diff));
+        _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff);
         return write;
     }
+
+    private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff);
 
     /// <summary>The hash of a value is enough to compare it.</summary>
     private readonly record struct Stored(UInt128 ValueHash, int Bytes, ulong ExpiresAtMs, bool IsLeased, WireRevision Revision, byte[]? Value);

@@ -11,6 +11,8 @@ internal sealed class PlanOptions
 
     public Option<bool> Diff { get; } = Parameters.Flag("--diff", "show the changed lines of the values even without a terminal");
 
+    public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
+
     /// <summary>For a command that lists its changes only in a dry run.</summary>
     public void RequirePlanForDiff(ParseResult parse)
     {

@@ -1,48 +1,96 @@
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Plans;
 
-/// <summary>Shows a plan, asks before it deletes, and writes it.</summary>
-internal static class PlanRun
+/// <summary>Takes a finished plan through its steps: show it, ask, write exactly it, and report what was skipped.</summary>
+internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlContext context)
 {
-    /// <param name="isPlan">Whether it only shows the plan.</param>
-    /// <param name="asks">Whether it asks on a terminal before it deletes keys.</param>
+    /// <summary>The most keys that a question or a warning names.</summary>
+    private const int NamedKeys = 10;
+
+    private int _toldSkipped;
+
+    /// <summary>Whether it only shows the plan.</summary>
+    public required bool IsPlan { get; init; }
+
+    /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
+    public required bool Asks { get; init; }
+
+    /// <summary>Lists the changes, and writes them in as few batches as possible. It stops at a key that has changed.</summary>
     /// <returns>The exit status.</returns>
-    public static async Task<int> RunAsync(KvClient client, KeyPlan plan, List<WriteOperation> writes, bool isPlan, bool asks, CtlContext context)
+    public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-        var writer = new PlanWriter(writes, topology.PartitionCount);
-        if (plan.LeasedKey is { } leased) context.Say($"kvctl: records with a lease are left alone, such as '{KeyText.Display(leased)}'");
+        var cost = writes.Count > 1 ? await HistoryCost.AskAsync(client, prefix, context.Interrupted) : HistoryCost.None;
+        var writer = WriterOf(writes);
         if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
-        var result = PlanDocument.Of(plan, isPlan);
 
         // A reader that leaves, such as head, must not end the command with a false success.
-        context = context.ToTheEnd();
-        if (!context.Settings.Json) context.Print(result.ChangesText);
-        context.Flush();
+        var output = context.ToTheEnd();
+        if (!output.Settings.Json) output.Print(PlanDocument.Of(plan, IsPlan).ChangesText);
+        output.Flush();
         try
         {
-            if (!isPlan && asks && result.Counts.Deleted > 0)
-                await Confirmation.AskAsync(context, $"Keys to delete: {result.Counts.Deleted}. Continue?");
-            if (!isPlan && writes.Count > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
-            if (!isPlan) await writer.RunAsync(client, context.Interrupted);
+            await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
+            if (writes.RemoveAll(write => plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) > 0) writer = WriterOf(writes);
+            if (!IsPlan) await writer.RunAsync(client, output.Interrupted);
         }
         catch (KvException failure) when (writer.HasWritten)
         {
-            context.Say("kvctl: only a part of the changes was made; --plan lists the rest");
-            return context.Fail(CtlError.Of(failure, isHalfDone: true));
+            output.Say("kvctl: only a part of the changes was made; --plan lists the rest");
+            return output.Fail(CtlError.Of(failure, isHalfDone: true));
         }
         catch (KvException failure) when (failure.Outcome != Outcome.Unknown)
         {
-            context.Say("kvctl: none of these changes was made");
+            output.Say("kvctl: none of these changes was made");
             throw;
         }
 
-        context.Print(result.Json(), result.CountsText);
-        return ExitCode.Done;
+        var result = PlanDocument.Of(plan, IsPlan);
+        output.Print(result.Json(), result.CountsText);
+        return End();
+
+        PlanWriter WriterOf(List<WriteOperation> planned) =>
+            new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
+    }
+
+    /// <summary>Names the skipped keys, and asks if the plan deletes keys, or may be meant for another cluster.</summary>
+    /// <param name="isListed">Whether the user sees the list of changes already.</param>
+    /// <exception cref="UsageException">The answer is not yes.</exception>
+    public async Task ConfirmAsync(bool isListed)
+    {
+        TellSkipped();
+        var (added, replaced, deleted, _, _) = plan.Counts;
+        if (IsPlan || !Confirmation.CanAsk(context)) return;
+        if (Asks && deleted > 0)
+        {
+            var deletions = isListed ? [] : plan.Changes.Where(change => change.Action == "delete");
+            foreach (var change in deletions.Take(NamedKeys)) context.Say($"delete  {KeyText.Display(change.Key.Span)}");
+            var more = !isListed && deleted > NamedKeys ? "; --plan lists all" : "";
+            await Confirmation.AskAsync(context, $"Keys to add: {added}, to replace: {replaced}. Keys to delete: {deleted}{more}. Continue?");
+        }
+
+        if (added + replaced + deleted > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
+    }
+
+    /// <summary>Returns the exit status after all writes.</summary>
+    public int End()
+    {
+        TellSkipped();
+        if (plan.Counts.Skipped == 0) return ExitCode.Done;
+        var more = plan.Counts.Skipped > NamedKeys ? "; --json lists more" : "";
+        context.Say($"kvctl: keys that do not get their wanted state: {HumanText.Count(plan.Counts.Skipped)}{more}");
+        return ExitCode.Partial;
+    }
+
+    private void TellSkipped()
+    {
+        for (; _toldSkipped < Math.Min(plan.Skipped.Count, NamedKeys); _toldSkipped++)
+            context.Say($"kvctl: skipped: {plan.Skipped[_toldSkipped].Reason}");
     }
 }

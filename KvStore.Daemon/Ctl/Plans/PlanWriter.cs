@@ -12,22 +12,25 @@ internal sealed class PlanWriter
 
     private readonly List<List<WriteOperation>> _batches = [];
 
-    public PlanWriter(IEnumerable<WriteOperation> writes, int partitions)
+    /// <param name="costOf">Returns the <see cref="HistoryCost"/> of a write.</param>
+    public PlanWriter(IEnumerable<WriteOperation> writes, int partitions, Func<WriteOperation, int>? costOf = null)
     {
         foreach (var partition in writes.GroupBy(write => KeyPartition.Of(write.Key.Span, partitions)))
         {
-            var room = 0;
+            var (room, historyRoom) = (0, 0);
             foreach (var write in partition)
             {
                 var bytes = OperationBytes + write.Key.Length + write.Value.Length;
-                if (bytes > room || _batches[^1].Count == Limits.BatchOperations)
+                var cost = costOf?.Invoke(write) ?? 0;
+                if (bytes > room || cost > historyRoom || _batches[^1].Count == Limits.BatchOperations)
                 {
                     _batches.Add([]);
-                    room = Limits.BatchBytes;
+                    (room, historyRoom) = (Limits.BatchBytes, HistoryPolicy.BaselineBytes);
                 }
 
                 _batches[^1].Add(write);
                 room -= bytes;
+                historyRoom -= cost;
             }
         }
     }

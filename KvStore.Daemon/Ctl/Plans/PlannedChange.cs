@@ -8,7 +8,11 @@ internal enum PlanDetail
     Values,
 }
 
-internal readonly record struct PlanCounts(long Added, long Replaced, long Deleted, long Kept);
+internal readonly record struct PlanCounts(long Added, long Replaced, long Deleted, long Kept, long Skipped = 0);
+
+/// <summary>A key that is left as it is, although it does not have the wanted record.</summary>
+/// <param name="Reason">A sentence that names the key.</param>
+internal sealed record SkippedKey(ReadOnlyMemory<byte> Key, string Reason);
 
 /// <param name="Action">"add", "replace" or "delete".</param>
 /// <param name="Diff">From <see cref="ValueDiff"/>. Null if values are not shown.</param>

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Ctl.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -45,14 +46,24 @@ internal sealed class BulkWriter(
         /// <summary>The operations that may still have to be written.</summary>
         public WriteBatch Operations { get; set; } = new();
 
-        public bool HasCapacityFor(in WriteOperation put) =>
-            Operations.Count < Limits.BatchOperations && Operations.Bytes + put.Key.Length + put.Value.Length <= BatchBytes;
+        /// <summary>The sum of their <see cref="HistoryCost"/>.</summary>
+        public int Cost { get; set; }
+
+        public bool HasCapacityFor(in WriteOperation put, int cost) =>
+            Operations.Count < Limits.BatchOperations && Operations.Bytes + put.Key.Length + put.Value.Length <= BatchBytes
+            && Cost + cost <= HistoryPolicy.BaselineBytes;
     }
+
+    /// <summary>Limits the batches, so that a key history keeps all values that they replace.</summary>
+    public HistoryCost History { get; init; } = HistoryCost.None;
+
+    /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
+    public Action<byte[]>? OnConflict { get; init; }
 
     /// <summary>Records that were written.</summary>
     public long Written => Interlocked.Read(ref _written);
 
-    /// <summary>Records that were not written because their keys had one.</summary>
+    /// <summary>Records that were not written because their condition failed.</summary>
     public long Kept => Interlocked.Read(ref _kept);
 
     /// <summary>Whether some record was written, or may have been.</summary>
@@ -68,8 +79,11 @@ internal sealed class BulkWriter(
     public ValueTask AddAsync(in WriteOperation put, long position)
     {
         var partition = KeyPartition.Of(put.Key.Span, partitions);
-        var full = _filling[partition] is { } filling && !filling.HasCapacityFor(put) ? Take(partition) : null;
-        var operations = (_filling[partition] ??= Begin(position)).Operations;
+        var cost = keepsExisting || put.Condition.Kind == ConditionKind.IfAbsent ? 0 : History.Of(put.Key.Span);
+        var full = _filling[partition] is { } filling && !filling.HasCapacityFor(put, cost) ? Take(partition) : null;
+        var batch = _filling[partition] ??= Begin(position);
+        var operations = batch.Operations;
+        batch.Cost += cost;
         _waitingBytes -= operations.Bytes;
         operations.Add(keepsExisting ? put with { Condition = WriteCondition.IfAbsent } : put);
         _waitingBytes += operations.Bytes;
@@ -171,7 +185,7 @@ internal sealed class BulkWriter(
             }
             catch (KvException exists) when (exists.Code == KvError.ConditionFailed)
             {
-                batch.Operations = count == 1 ? new WriteBatch() : await retry.RunAsync(_ => AbsentAsync(operations), interrupted);
+                batch.Operations = count == 1 && OnConflict is null ? new WriteBatch() : await StillValidAsync(operations);
                 operations.Dispose();
                 Interlocked.Add(ref _kept, count - batch.Operations.Count);
             }
@@ -191,22 +205,44 @@ internal sealed class BulkWriter(
         }
     }
 
-    private async Task<WriteBatch> AbsentAsync(WriteBatch operations)
+    /// <summary>Returns the operations whose conditions hold.</summary>
+    private async Task<WriteBatch> StillValidAsync(WriteBatch operations)
     {
-        var keys = new List<ReadOnlyMemory<byte>>(operations.Count);
-        foreach (var operation in operations) keys.Add(operation.Key.ToArray());
-        var exists = new List<bool>(keys.Count);
-        foreach (var some in keys.Chunk(ReadAtOnce))
+        var writes = new List<WriteOperation>(operations.Count);
+        foreach (var view in operations)
+            writes.Add(new WriteOperation(view.Kind, view.Key.ToArray(), view.Value.ToArray(), Condition: view.Condition));
+        var holds = new List<bool>(writes.Count);
+        foreach (var some in writes.Chunk(ReadAtOnce))
         {
-            foreach (var record in await client.GetManyAsync(some, ReadOptions.Quorum, interrupted))
-                exists.Add(
-                    record.Error == KvError.None ? record.Found : throw new KvException(record.Error, record.ErrorMessage) { Retryable = record.Retryable });
+            foreach (var (write, stored) in some.Zip(await retry.RunAsync(_ => ReadAsync(some), interrupted)))
+            {
+                holds.Add(Holds(write.Condition, stored));
+
+                // After a lost reply, the condition fails because of this very write.
+                var isDone = write.Kind == WriteKind.Delete ? !stored.Found : stored.Found && stored.Value.Span.SequenceEqual(write.Value.Span);
+                if (!holds[^1] && !isDone) OnConflict?.Invoke(write.Key.ToArray());
+            }
         }
 
-        var absent = new WriteBatch();
+        var valid = new WriteBatch();
         var place = 0;
         foreach (var operation in operations)
-            if (!exists[place++]) absent.Add(operation);
-        return absent;
+            if (holds[place++]) valid.Add(operation);
+        return valid;
+    }
+
+    private static bool Holds(WriteCondition condition, in ReadResult stored) => condition.Kind switch
+    {
+        ConditionKind.None => true,
+        ConditionKind.IfAbsent => !stored.Found,
+        _ => stored.Found && stored.Revision == condition.Revision,
+    };
+
+    private async Task<IReadOnlyList<ReadResult>> ReadAsync(WriteOperation[] writes)
+    {
+        var records = await client.GetManyAsync(Array.ConvertAll(writes, write => write.Key), ReadOptions.Quorum, interrupted);
+        foreach (var record in records)
+            if (record.Error != KvError.None) throw new KvException(record.Error, record.ErrorMessage) { Retryable = record.Retryable };
+        return records;
     }
 }

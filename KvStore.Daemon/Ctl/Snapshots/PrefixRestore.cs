@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
@@ -13,13 +14,14 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// Brings the records with a prefix back to their state in a snapshot. It writes only differences, so watchers see only those, and it can be repeated. It is
 /// not atomic. Records with a lease stay, because they belong to running programs.
 /// </summary>
+/// <remarks>
+/// The values need not fit into memory, so it reads the snapshot twice: for the plan, and for its writes. A key that changes in between is skipped. The
+/// other keys are still restored, so a restore ends even if a client keeps writing.
+/// </remarks>
 /// <param name="overwrites">Whether it also replaces and deletes records. If not, it only adds missing keys.</param>
 internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte[] prefix, bool overwrites, CtlContext context)
 {
-    private const int NamedDeletions = 10;
-
     private BulkWriter? _writer;
-    private bool _hasWarned;
 
     /// <summary>Whether only the key that equals the prefix is restored.</summary>
     public bool IsOneKey { get; init; }
@@ -27,59 +29,70 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     /// <inheritdoc cref="BulkWriter.HasWritten"/>
     public bool HasWritten => _writer is { HasWritten: true };
 
-    /// <summary>Plans the restore, and asks if it would delete keys.</summary>
-    /// <exception cref="UsageException">The answer is not yes.</exception>
-    public async Task ConfirmDeletionsAsync()
-    {
-        var plan = new KeyPlan(PlanDetail.Keys);
-        await RunAsync(plan, isPlan: true);
-        if (plan.Counts.Deleted == 0) return;
-        foreach (var change in plan.Changes.Where(change => change.Action == "delete").Take(NamedDeletions))
-            context.Say($"delete  {KeyText.Display(change.Key.Span)}");
-        var more = plan.Counts.Deleted > NamedDeletions ? "; --plan lists all" : "";
-        await Confirmation.AskAsync(context, $"Keys to delete: {plan.Counts.Deleted}{more}. Continue?");
-    }
+    private IEnumerable<WriteOperation> Saved => snapshot.Records(prefix).Where(put => !IsOneKey || put.Key.Length == prefix.Length);
 
     /// <param name="shown">For a dry run, how much it lists. Null writes the changes.</param>
-    public Task<PrefixRestoreDocument> RunAsync(PlanDetail? shown) => RunAsync(new KeyPlan(shown ?? PlanDetail.Counts), isPlan: shown is not null);
-
-    private async Task<PrefixRestoreDocument> RunAsync(KeyPlan plan, bool isPlan)
+    /// <param name="asks">See <see cref="PlanRun.Asks"/>.</param>
+    /// <returns>The exit status.</returns>
+    public async Task<int> RunAsync(PlanDetail? shown, bool asks)
     {
+        var plan = new KeyPlan(shown ?? PlanDetail.Keys);
         await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
-        if (!IsOneKey && !_hasWarned) WarnOfOpenName(plan.OtherKeys);
-        await using var writer = _writer = isPlan ? null
-            : new BulkWriter(client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
-        using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
-        var (nowMs, saved, expired) = (BulkWriter.NowMs(client), 0L, (string?)null);
-        foreach (var put in snapshot.Records(prefix).Where(put => !IsOneKey || put.Key.Length == prefix.Length))
-        {
-            saved++;
-            if (put.ExpiresAtMs != 0 && put.ExpiresAtMs <= nowMs)
-            {
-                if (plan.Keep(put.Key.Span) || IsOneKey) expired ??= KeyText.Display(put.Key.Span);
-            }
-            else if (plan.Want(put, overwrites) is { } write) await WriteAsync(write);
-        }
+        if (!IsOneKey && KeyPrefix.OpenEndOf(prefix, plan.OtherKeys) is { } warning) context.Say($"kvctl: {warning}. For one key, use --key");
+        var saved = Compare(plan);
+        var deletions = plan.End(prunes: overwrites);
 
-        if (saved == 0) throw NotInSnapshot();
-        if (expired is not null && !_hasWarned) context.Say($"kvctl: keys whose saved record has expired by now are left as they are, such as '{expired}'");
-        _hasWarned = true;
-        foreach (var deletion in plan.End(prunes: overwrites)) await WriteAsync(deletion);
-        if (writer is not null) await writer.CompleteAsync();
-        return new PrefixRestoreDocument(prefix, saved, PlanDocument.Of(plan, isPlan), snapshot.End);
+        var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null, Asks = asks };
+        await run.ConfirmAsync(isListed: false);
+        if (!run.IsPlan) await WriteAsync(plan, deletions);
+        var changes = new PlanDocument(run.IsPlan, plan.Counts, run.IsPlan ? plan.Changes : []) { Skipped = plan.Skipped };
+        var result = new PrefixRestoreDocument(prefix, saved, changes, snapshot.End);
+        context.Print(result.Json(), result.Text());
+        return run.End();
     }
 
-    /// <summary>A restore overwrites without a condition, because it must end even if a client keeps writing.</summary>
-    private ValueTask WriteAsync(in WriteOperation write) => _writer?.AddAsync(write with { Condition = default }, position: 0) ?? default;
-
-    /// <summary>The prefix user/4 also covers user/42.</summary>
-    private void WarnOfOpenName(IEnumerable<byte[]> present)
+    /// <summary>Returns the number of saved records.</summary>
+    private long Compare(KeyPlan plan)
     {
-        if (!KeyPlan.IsInName(prefix[^1])) return;
-        var longer = present.FirstOrDefault(name => name.Length > prefix.Length && KeyPlan.IsInName(name[prefix.Length]));
-        var example = longer is null ? "" : $", such as '{KeyText.Display(longer)}'";
-        context.Say($"kvctl: the prefix '{KeyText.Display(prefix)}' ends within a name, so it also covers longer names{example}. "
-            + "For one key, use --key");
+        using var progress = Progress.Logged(context, "comparing", () => snapshot.Done);
+        var (nowMs, saved) = (BulkWriter.NowMs(client), 0L);
+        foreach (var put in Saved)
+        {
+            saved++;
+            if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) plan.Want(put, overwrites);
+
+            // Under a prefix, an expired record is rightly absent, and a merge wants no change of an existing key.
+            else if (plan.Has(put.Key.Span) ? overwrites : IsOneKey) plan.SkipExpired(put.Key.Span);
+            else plan.Keep(put.Key.Span);
+        }
+
+        return saved > 0 ? saved : throw NotInSnapshot();
+    }
+
+    private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions)
+    {
+        var changed = new ConcurrentQueue<byte[]>();
+        await using var writer = _writer = new BulkWriter(
+            client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
+        {
+            History = await HistoryCost.AskAsync(client, prefix, context.Interrupted),
+            OnConflict = changed.Enqueue,
+        };
+        using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
+        foreach (var put in plan.Counts.Added + plan.Counts.Replaced == 0 ? [] : Saved)
+        {
+            if (plan.ConditionOf(put.Key.Span) is not { } condition) continue;
+            var write = put with { Condition = condition };
+            if (!plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) await writer.AddAsync(write, position: 0);
+        }
+
+        foreach (var deletion in deletions) await writer.AddAsync(deletion, position: 0);
+        await writer.CompleteAsync();
+        foreach (var key in changed)
+        {
+            if (overwrites) plan.Skip(key, $"'{KeyText.Display(key)}' has changed since it was compared: stop its writer, and repeat the command");
+            else plan.Keep(key);
+        }
     }
 
     /// <summary>The prefix may be mistyped, or the snapshot may be the wrong one. An overwrite would then only delete.</summary>

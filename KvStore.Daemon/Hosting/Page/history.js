@@ -16,7 +16,7 @@ let toRestore = null;
 const isLiveAt = (change, time) => change.found && !(change.expires_at && Date.parse(change.expires_at) <= time);
 
 const detailsOf = (change, before) => {
-  if (change.found && change.value === null) return [make('p', { class: 'faint' }, `A value of ${size(change.value_bytes)} is too large for the history.`)];
+  if (change.found && change.value === null) return [make('p', { class: 'faint' }, `A value of ${size(change.value_bytes)} was not kept in the history.`)];
   const isFirst = !before && change.change !== 'baseline' && change.complete_since < change.time;
   const old = isFirst || (before && !isLiveAt(before, Date.parse(change.time))) ? '' : before?.value;
   return typeof old === 'string' ? renderDiff(old, change.value ?? '') : change.found ? render(change.value) : [];
@@ -80,6 +80,9 @@ $('cancel-restoration').addEventListener('click', () => $('restoration').close()
 
 $('confirm-restoration').addEventListener('click', async () => {
   $('confirm-restoration').disabled = true;
+
+  // To write an expired record would delete the present one.
+  if (!isLiveAt(toRestore.change, Date.now())) return show($('restoration-problem'), 'That record has expired meanwhile, so nothing was restored.');
   try {
     await put(toRestore.record, toRestore.change.value, { expires_at: toRestore.change.expires_at });
     $('restoration').close();

@@ -48,6 +48,7 @@ _kvctl() {
         --key) _kvctl_offer keys; return ;;
         --format) COMPREPLY=($(compgen -W 'env kvd' -- "$cur")); return ;;
         --offset) return ;;
+        --exclude) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -90,14 +91,14 @@ _kvctl() {
         '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top du leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'delete') asks=keys words='--prefix --yes --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'add') asks=keys words='--min --max --ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'sync') words='--prune --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'sync') words='--prune --exclude --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -105,7 +106,7 @@ _kvctl() {
         'history enable') asks=keys words='--keep --for --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history disable') asks=keys words='--yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history purge') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'rollback') asks=keys words='--prefix --to --plan --diff --skip-incomplete --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'rollback') asks=keys words='--prefix --to --plan --diff --skip-incomplete --recorded-times --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore delete --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;

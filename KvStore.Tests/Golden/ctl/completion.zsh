@@ -40,6 +40,7 @@ _kvctl() {
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --format) compadd -- env kvd; return ;;
         --offset) return ;;
+        --exclude) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -169,6 +170,7 @@ _kvctl() {
             ) ;;
         'delete') asks=keys offers=(
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
+            '--yes:with --prefix\: do not ask on a terminal if PREFIX ends within a name'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-present:write only if the key exists; implies --strong'
@@ -288,7 +290,8 @@ _kvctl() {
             ) ;;
         'sync') offers=(
             '--prune:also delete the keys under PREFIX that SOURCE lacks'
-            '--trim:for a directory\: remove the line break from each file of one line'
+            '--exclude:for a directory\: neither store nor prune what matches, such as '\''*.swp'\'' or /drafts/; may be repeated'
+            '--trim:for a directory\: remove the line break from each text file of one line'
             '--plan:only list the keys that would be written and deleted'
             '--check:as --plan, but exit with 10 if anything differs'
             '--diff:show the changed lines of the values even without a terminal'
@@ -387,6 +390,7 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--skip-incomplete:with --prefix\: leave the keys whose history does not reach back as they are, and exit with 10 then'
+            '--recorded-times:go by the times that '\''history show'\'' lists, although the clocks have jumped or differ'
             '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'

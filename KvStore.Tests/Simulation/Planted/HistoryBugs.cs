@@ -1,3 +1,4 @@
+using KvStore.Tests.Daemon.Ctl.Undo;
 using KvStore.Tests.Node;
 using KvStore.Tests.Simulation.KeyHistories;
 
@@ -24,7 +25,19 @@ internal static class HistoryBugs
         Told(
             "history-skips-merges", "a merge is recorded", "KvStore.Core/Node/StateMachine/MergeRecords.cs",
             "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.History.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
+        Undo(
+            "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Queries/HistoryPoint.cs",
+            "change.EarliestMs <= LatestMs", "false"),
+        Undo(
+            "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Snapshots/PrefixRestore.cs",
+            "put with { Condition = condition }", "put with { Condition = condition with { Kind = ConditionKind.None } }"),
+        Undo(
+            "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/Plans/RollbackPlan.cs",
+            "_expired.Where(key => plan.Has(key.Span))", "_expired.Where(key => key.IsEmpty)"),
     ];
+
+    private static PlantedBug Undo(string name, string breaks, string file, string right, string wrong) =>
+        Told(name, breaks, file, right, wrong) with { Story = $".{nameof(UndoModelTests)}." };
 
     private static PlantedBug Told(string name, string breaks, string file, string right, string wrong) =>
         new(name, breaks, new PlantedEdit(file, right, wrong)) { Story = $".{nameof(KeyHistoryTests)}" };

@@ -11,6 +11,7 @@ internal sealed class DeleteCommand : CtlCommand
 {
     private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal if PREFIX ends within a name");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY and PREFIX are base64-encoded");
 
@@ -18,7 +19,7 @@ internal sealed class DeleteCommand : CtlCommand
     {
         Arguments.Add(_keys);
         Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
-        foreach (var option in (Option[])[_prefix, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]) Options.Add(option);
+        foreach (var option in (Option[])[_prefix, _yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
         foreach (var option in forKeys) Exclusive(_prefix, option);
@@ -38,9 +39,11 @@ internal sealed class DeleteCommand : CtlCommand
             if (context.Settings.Trace) throw new UsageException("--trace and --prefix cannot be used together");
             var bytes = ValueSource.Text(prefix, parse.GetValue(_keyBase64));
             if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
-            return PrefixDeletion.RunAsync(bytes, _mode.Mode(parse, context.Settings.Write, conditional: false), context.ToTheEnd());
+            var mode = _mode.Mode(parse, context.Settings.Write, conditional: false);
+            return PrefixDeletion.RunAsync(bytes, mode, asks: !parse.GetValue(_yes), context.ToTheEnd());
         }
 
+        if (parse.GetValue(_yes)) throw new UsageException("--yes needs --prefix");
         if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
         var condition = _mode.Condition(parse);
         if (condition is { Kind: not ConditionKind.IfPresent } && keys.Length > 1) throw new UsageException("--if-version works with one key only");

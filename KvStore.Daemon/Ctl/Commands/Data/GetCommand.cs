@@ -63,7 +63,7 @@ internal sealed class GetCommand : CtlCommand
             await using var client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
             var current = new KeyReads(client, keys, options, context);
             if (at is null) await current.PlanAsync();
-            var point = at is null || etcdRevision is not null ? null : HistoryPoint.Of(_at.Name, at, client, context);
+            var point = at is null || etcdRevision is not null ? null : await HistoryPoint.OfAsync(_at.Name, at, client, keys[0], context);
 
             // Plain output names no node. An error that does asks for the names itself.
             using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;

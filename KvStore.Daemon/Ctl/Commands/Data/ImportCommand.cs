@@ -11,6 +11,7 @@ using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
@@ -62,18 +63,23 @@ internal sealed class ImportCommand : CtlCommand
         if (isEnv && parse.GetValue(_offset) is not null)
             throw new UsageException("--offset does not work with --format env or dotenv: import the whole file again");
         _plan.RequirePlanForDiff(parse);
+        KeyPrefix.RefuseWildcard(prefix);
         if (path != "-" && Directory.Exists(path)) throw new UsageException($"cannot read '{path}': it is a directory. 'kvctl sync' stores its files");
         context = _mode.OutputOf(parse, context);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
         if (parse.GetValue(_plan.Plan))
             return await new ImportPlan(format, prefix, ifAbsent, parse.GetValue(_allowEmpty), context).RunAsync(input, _plan.DetailOf(parse, context));
-        await ConfirmAsync(hasEmptyPrefix: parse.GetValue(_prefix) is "", replaces: !ifAbsent, context);
+        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, replaces: !ifAbsent, context);
         BulkWriter? writer = null;
         try
         {
             await using var client = await context.ConnectToAllAsync();
             var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
-            await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted))
+            writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
+            {
+                History = ifAbsent ? HistoryCost.None : await HistoryCost.AskAsync(client, prefix, context.Interrupted),
+            };
+            await using (writer)
             {
                 return isEnv
                     ? await ImportVariablesAsync(input, prefix, format == ImportFormat.Dotenv, writer, context)
@@ -86,22 +92,19 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
-    private static async Task ConfirmAsync(bool hasEmptyPrefix, bool replaces, CtlContext context)
+    private static async Task ConfirmAsync(byte[]? prefix, bool replaces, CtlContext context)
     {
-        if (hasEmptyPrefix)
-        {
-            context.Say("kvctl: --prefix is empty, so the keys stay as in the input. If you mean that, leave it out");
-            await Confirmation.AskAsync(context, "Import without a prefix?");
-        }
-
+        var doubt = prefix is [] ? "--prefix is empty, so the keys stay as in the input. If you mean that, leave it out" : KeyPrefix.GapOf(prefix);
+        await Confirmation.WarnAsync(context, doubt, asks: true);
+        if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
+            context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
         if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
     }
 
-    private static string AdviceFor(ImportFormat? format, string path) => format switch
+    private static string AdviceFor(ImportFormat? format) => format switch
     {
         ImportFormat.Etcd => "the input must be the output of 'etcdctl get -w json'",
         ImportFormat.Consul => "the input must be the output of 'consul kv export'",
-        null when path.Contains(".env", StringComparison.Ordinal) => "for NAME=VALUE lines, give --format env or --format dotenv",
         _ => "",
     };
 
@@ -124,8 +127,6 @@ internal sealed class ImportCommand : CtlCommand
         }
 
         await writer.CompleteAsync();
-        if (prefix is [.., var last] && char.IsAsciiLetterOrDigit((char)last))
-            context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
         var result = new ImportDocument(writer.Written, writer.Kept);
         context.Print(result.Json(), result.Text());
         return ExitCode.Done;
@@ -176,13 +177,13 @@ internal sealed class ImportCommand : CtlCommand
                 context.Say("kvctl: all values look like base64, but are stored as text. --format consul decodes them");
             var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
             context.Print(result.Json(), result.Text());
-            return ExitCode.Done;
+            return valueless is not null && writer.Kept > 0 ? ExitCode.Partial : ExitCode.Done;
         }
         catch (FormatException e)
         {
             await writer.CompleteAsync();
             canContinue = writer.Written + writer.Kept > 0;
-            var advice = AdviceFor(parse.GetValue(_format), parse.GetRequiredValue(_source));
+            var advice = FormatGuess.AdviceFor(reader.Head, expectsJson: true) ?? AdviceFor(parse.GetValue(_format));
             return context.Fail(
                 new RequestError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
         }

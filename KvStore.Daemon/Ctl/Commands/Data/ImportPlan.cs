@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -26,6 +27,7 @@ internal sealed class ImportPlan(ImportFormat? format, byte[] prefix, bool ifAbs
 
     private async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(Stream input, ImportRecords records)
     {
+        JsonRecordReader? reader = null;
         try
         {
             if (format is ImportFormat.Env or ImportFormat.Dotenv)
@@ -35,7 +37,8 @@ internal sealed class ImportPlan(ImportFormat? format, byte[] prefix, bool ifAbs
                 return [.. puts.Values];
             }
 
-            var (wanted, reader) = (new WantedRecords(), records.ReaderOf(input));
+            var wanted = new WantedRecords();
+            reader = records.ReaderOf(input);
             for (var next = await reader.FirstAsync(0, context.Interrupted); next is { } record; next = await reader.NextAsync(context.Interrupted))
                 if (records.PutOf(record) is { } put) wanted.Add(put);
             if (reader.Position == 0 && records.NeedsInput) throw new FormatException("the input is empty, so the export has probably failed");
@@ -43,7 +46,7 @@ internal sealed class ImportPlan(ImportFormat? format, byte[] prefix, bool ifAbs
         }
         catch (FormatException e)
         {
-            throw new KvException(KvError.BadFile, e.Message);
+            throw new KvException(KvError.BadFile, e.Message) { Advice = FormatGuess.AdviceFor(reader?.Head ?? "", expectsJson: true) ?? "" };
         }
     }
 }

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -11,15 +12,18 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 /// <summary>`delete --prefix`: scans the keys, and deletes them in batches. It is not atomic, because the keys are in many partitions.</summary>
 internal static class PrefixDeletion
 {
-    public static async Task<int> RunAsync(byte[] prefix, WriteMode mode, CtlContext context)
+    public static async Task<int> RunAsync(byte[] prefix, WriteMode mode, bool asks, CtlContext context)
     {
+        await Confirmation.WarnAsync(context, prefix[^1] == '*' ? null : KeyPrefix.OpenEndOf(prefix, []), asks);
         await Confirmation.AskAfterFallbackAsync(context, $"Delete all keys under '{KeyText.Display(prefix)}'");
         BulkWriter? writer = null;
         try
         {
             await using var client = await context.ConnectToAllAsync();
             var partitions = client.KnownTopology!.PartitionCount;
-            await using (writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted))
+            var history = await HistoryCost.AskAsync(client, prefix, context.Interrupted);
+            writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted) { History = history };
+            await using (writer)
                 await DeleteAsync(client, prefix, mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local, writer, context);
             context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written));
             if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: --prefix takes no wildcards: leave out the *");

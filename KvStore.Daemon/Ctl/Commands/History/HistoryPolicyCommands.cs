@@ -35,6 +35,7 @@ internal sealed class HistoryEnableCommand : OrderCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var prefix = ValueSource.Key(parse.GetRequiredValue(_prefix), base64: false);
+        KeyPrefix.RefuseWildcard(prefix);
         var change = new ChangeRequest.EnableHistory(prefix, (ushort)(parse.GetValue(_keep) ?? 0), (ulong)(parse.GetValue(_for)?.TotalMilliseconds ?? 0));
         if (change.ForMs is > 0 and < HistoryPolicy.MinForMs) throw new UsageException("--for must be at least 1s");
         await using var client = await context.ConnectAsync();

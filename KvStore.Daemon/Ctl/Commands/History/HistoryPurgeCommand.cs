@@ -1,7 +1,9 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.History;
 
@@ -25,13 +27,26 @@ internal sealed class HistoryPurgeCommand : OrderCommand
         var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
         await using var client = await context.ConnectAsync();
         var reader = await client.HistoryReaderAsync(context.Interrupted);
-        await reader.ReadAsync(key, long.MaxValue, omitsValues: true);
+        var changes = (await FolderHint.ReadKeyAsync(reader, key, sinceMs: 0, command: null)).Changes;
+
+        // The last change has the current value, unless that has expired.
+        var past = changes.Count(change => change.Found) - (changes is [.., var last] && last.IsLiveAt((long)client.ClusterTimeMs) ? 1 : 0);
+        if (past == 0)
+        {
+            throw new KvException(KvError.NotFound, $"the history of '{KeyText.Display(key)}' has no past value, so nothing was purged")
+            {
+                Advice = changes is [.., { Found: true }] ? "if the current value is the secret, change or delete it first"
+                    : "check its spelling with 'kvctl history show --prefix PREFIX'",
+            };
+        }
+
         await client.Admin.PurgeHistoryAsync(key, context.Interrupted);
         var history = await reader.ReadAsync(key, omitsValues: true);
         var purge = history.Changes[0];
         context.Print(
             KeyChangeDocument.Json(history, purge),
-            $"The past values of '{KeyText.Display(key)}' are deleted.\n"
+            $"Past values of '{KeyText.Display(key)}' deleted: {past}.\n"
+            + "Copies remain in backups, and for a while in the nodes' WAL and tables.\n"
             + (purge.Found ? "Its current value stays. If that is the secret, change or delete it, and purge again.\n" : ""));
         return ExitCode.Done;
     }

@@ -1,10 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
@@ -19,14 +17,13 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
         Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
     private readonly PlanOptions _plan = new();
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _yes, _keyBase64]) Options.Add(option);
+        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.Yes, _keyBase64]) Options.Add(option);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
@@ -47,15 +44,12 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         var prefix = PrefixOf(parse, isOneKey ? _key : _prefix);
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
-        if (parse.GetValue(_overwrite) && !parse.GetValue(_plan.Plan))
-            await Confirmation.AskAfterFallbackAsync(context, $"Overwrite {(isOneKey ? "the key" : "all keys under")} '{KeyText.Display(prefix)}'");
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client = await context.ConnectToAllAsync();
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
-        if (parse.GetValue(_plan.Plan)) return await RestoreAsync(restore, _plan.DetailOf(parse, context), context);
-        if (parse.GetValue(_overwrite) && !isOneKey && !parse.GetValue(_yes) && Confirmation.CanAsk(context)) await restore.ConfirmDeletionsAsync();
-        return await RestoreAsync(restore, shown: null, context);
+        var shown = parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : (PlanDetail?)null;
+        return await RestoreAsync(restore, shown, asks: !parse.GetValue(_plan.Yes), context);
     }
 
     /// <summary>With a clock that is ahead, an age would choose a restore point that has the mistake.</summary>
@@ -95,13 +89,11 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
     }
 
-    private static async Task<int> RestoreAsync(PrefixRestore restore, PlanDetail? shown, CtlContext context)
+    private static async Task<int> RestoreAsync(PrefixRestore restore, PlanDetail? shown, bool asks, CtlContext context)
     {
         try
         {
-            var result = await restore.RunAsync(shown);
-            context.Print(result.Json(), result.Text());
-            return ExitCode.Done;
+            return await restore.RunAsync(shown, asks);
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException && restore.HasWritten)
         {
