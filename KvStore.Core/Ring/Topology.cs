@@ -185,7 +185,7 @@ public sealed class Topology
     internal Topology WithJump(ClockJump report)
     {
         var jumps = Jumps.With(report);
-        if (jumps == Jumps || Level.Number < FeatureLevel.Clocks) return this;
+        if (jumps == Jumps || Level.Number < FeatureLevel.Sites) return this;
         var next = Next(Members);
         next._jumps = jumps;
         return next;

@@ -22,7 +22,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     internal const byte Retention = 3;
 
     /// <summary>The level that brings the clock's time in key histories, and the list of clock jumps.</summary>
-    internal const byte Clocks = 4;
+    internal const byte Sites = 4;
 
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it

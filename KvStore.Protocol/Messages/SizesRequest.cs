@@ -12,9 +12,6 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
 {
     public const int MaxSeparatorBytes = byte.MaxValue;
 
-    /// <summary>The feature level that all nodes must support for another separator than the slash.</summary>
-    public const byte SeparatorLevel = 4;
-
     /// <summary>A flag in the partition. Without it, the separator is a slash, as older nodes expect.</summary>
     private const ushort WithSeparator = 0x8000;
 

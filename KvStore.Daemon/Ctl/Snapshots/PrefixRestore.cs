@@ -72,12 +72,13 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions)
     {
         var changed = new ConcurrentQueue<byte[]>();
-        await using var writer = _writer = new BulkWriter(
+        await using var writer = new BulkWriter(
             client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
         {
             History = await HistoryCost.AskAsync(client, prefix, context.Interrupted),
             OnConflict = changed.Enqueue,
         };
+        _writer = writer;
         using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
         foreach (var put in plan.Counts.Added + plan.Counts.Replaced == 0 ? [] : Saved)
         {

@@ -18,7 +18,7 @@ internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static HistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
-        ClockMs = node.Topology.Level.Number < FeatureLevel.Clocks ? 0 : Math.Max(1, node.Clock.WallMs),
+        ClockMs = node.Topology.Level.Number < FeatureLevel.Sites ? 0 : Math.Max(1, node.Clock.WallMs),
     };
 
     public static HistoryNote Of(WriteOperations operations) =>
