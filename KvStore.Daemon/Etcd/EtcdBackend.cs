@@ -5,6 +5,7 @@ using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Etcd.Concurrency;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Etcd.Watching;
 using KvStore.Daemon.Listeners;
@@ -53,6 +54,8 @@ internal sealed class EtcdBackend : IDisposable
     public WatchHub Watches { get; }
 
     public LeaderProbe Leader { get; }
+
+    public Waiters Waiters { get; } = new();
 
     /// <summary>
     /// Completes when the node has first reached a primary. An etcd member serves no client before that, so no client
@@ -175,6 +178,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         _isDisposed = true;
         _enabling.Dispose();
+        Waiters.Dispose();
     }
 
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;

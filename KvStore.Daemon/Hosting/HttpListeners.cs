@@ -61,6 +61,8 @@ internal sealed class HttpListeners : IDisposable
             Binding.Listen(written, on, setting, address => new HttpAcceptor(address, service, _certificates.Current, limits, scheduler, loops, log)));
     }
 
+    public void EndWaiters() => _etcd?.Waiters.End();
+
     public void StopAccepting() => _acceptors.ForEach(acceptor => acceptor.StopAccepting());
 
     public void Dispose()

@@ -296,6 +296,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             using var pause = new ManualResetEventSlim();
             while (node.HandOver() && Environment.TickCount64 < deadline) pause.Wait(TimeSpan.FromMilliseconds(50));
             _log.LogInformation("{Count} primaries left after the leadership transfer", node.PrimaryCount);
+            _listeners?.EndWaiters();
             node.Leave();
         }
 

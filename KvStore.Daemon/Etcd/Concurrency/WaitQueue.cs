@@ -27,18 +27,25 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
     public async Task<(LeaderKey Place, ResponseHeader Header)> AcquireAsync(long lease, ByteString? value)
     {
         using var left = exchange.LinkEnd();
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(left.Token);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(left.Token, node.Waiters.Stopping);
         if (exchange.Timeout is { } timeout) end.CancelAfter(TimeSpan.FromDays(Math.Min(timeout.TotalDays, 40)));
         if (lease == 0) lease = await GrantAsync();
         else await node.CallAsync(exchange, calls.Probe(lease), RangeResponse.Parser);
+        node.Waiters.Add();
         try
         {
+            end.Token.ThrowIfCancellationRequested();
             var entered = await RetryAsync(exchange, () => EnterAsync(lease, value), end.Token);
             return await AwaitTurnAsync(entered, end.Token);
         }
         catch (OperationCanceledException) when (!left.IsCancellationRequested)
         {
-            throw EtcdException.DeadlineExceeded;
+            var isStopping = node.Waiters.Stopping.IsCancellationRequested;
+            throw isStopping ? EtcdException.Stopped : EtcdException.DeadlineExceeded;
+        }
+        finally
+        {
+            node.Waiters.Remove();
         }
     }
 

@@ -126,6 +126,18 @@ internal sealed class EtcdFaultTests
     }
 
     [Test]
+    public async Task A_node_that_is_stopped_withdraws_its_candidates()
+    {
+        using EtcdClient stopping = _cluster.Etcd(0), other = _cluster.Etcd(1);
+        await CampaignAsync(stopping, await other.GrantAsync());
+        var waiting = CampaignAsync(stopping, await other.GrantAsync());
+        await Eventually.HoldsAsync(async () => (await other.SendAsync(Range("boss/*"))).Count == 2);
+        _cluster.Nodes[0].Stop().ShouldBe(0);
+        (await RefusalOf(waiting)).ShouldBe("Unavailable: etcdserver: server stopped");
+        (await other.SendAsync(Range("boss/*"))).Count.ShouldBe(1);
+    }
+
+    [Test]
     public async Task The_first_member_list_of_a_starting_node_has_every_member_that_runs()
     {
         (await CountAfterRestartAsync()).ShouldBe(3);
