@@ -24,7 +24,7 @@ internal sealed class LogLine(bool forJournal) : ConsoleFormatter(FormatterName)
             LogLevel.Information => (6, ""),
             _ => (7, ""),
         };
-        output.Write(forJournal ? $"<{priority}>" : string.Create(CultureInfo.InvariantCulture, $"{DateTime.UtcNow:HH:mm:ss.fff} {word}"));
+        output.Write(forJournal ? $"<{priority}>" : string.Create(CultureInfo.InvariantCulture, $"{DateTime.UtcNow:HH:mm:ss.fff}Z {word}"));
         output.WriteLine(message.ReplaceLineEndings(" "));
     }
 }

@@ -46,7 +46,7 @@ internal static class Parameters
     };
 
     public static Parameter<TimeSpan> Duration(string name, string meaning, long minMs, long maxMs) => new(
-        name, meaning, $"a whole number with one unit (ms, s, m, h, d), from {DurationText.Format(minMs)} to {DurationText.Format(maxMs)}",
+        name, meaning, $"a duration such as 30s or 1h30m, from {DurationText.Format(minMs)} to {DurationText.Format(maxMs)}",
         text => DurationText.TryParse(text, out var ms) && ms >= minMs && ms <= maxMs ? TimeSpan.FromMilliseconds(ms) : null);
 
     /// <summary>The name alone means true.</summary>

@@ -13,7 +13,7 @@ public sealed class LogLineTests
     public void A_message_is_one_line_for_the_journal_and_for_a_terminal(LogLevel level, string journal, string terminal)
     {
         Write(level, "n1\nis up", null, forJournal: true).ShouldBe(journal);
-        Write(level, "n1\nis up", null, forJournal: false)["00:00:00.000 ".Length..].ShouldBe(terminal);
+        Write(level, "n1\nis up", null, forJournal: false)["00:00:00.000Z ".Length..].ShouldBe(terminal);
     }
 
     [Test]

@@ -109,7 +109,7 @@ internal sealed class ApiDataTests
     }
 
     [TestCase("PUT /v1/keys/bad?tll=5s", "", 400, "no parameter 'tll'")]
-    [TestCase("PUT /v1/keys/bad?ttl=5", "", 400, "ttl must be a whole number with one unit")]
+    [TestCase("PUT /v1/keys/bad?ttl=5", "", 400, "ttl must be a duration such as 30s")]
     [TestCase("PUT /v1/keys/bad?ttl=", "", 400, "ttl must be")]
     [TestCase("PUT /v1/keys/bad?ttl=5s&ttl=6s", "", 400, "appears twice")]
     [TestCase("PUT /v1/keys/bad?ttl=5s&lease=0123456789abcdef", "", 400, "only one of")]
