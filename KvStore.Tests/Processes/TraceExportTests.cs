@@ -50,7 +50,9 @@ internal sealed class TraceExportTests
 
         var put = await SpanAsync(trace, "kvd put");
         (put.Parent, put.Tags["kvd.token"], put.Tags["client.address"], put.IsError).ShouldBe((Parent, "dns", "127.0.0.1", false));
-        _collector.Spans.ShouldContain(span => span.Parent == put.Id && span.Tags["kvd.node"] == _cluster.Nodes[primary].Name);
+        await Eventually.HoldsAsync(() => _collector.Spans.Any(step =>
+            step.Trace == trace && step.Tags["kvd.node"] == _cluster.Nodes[primary].Name
+            && _collector.Spans.Any(span => span.Name == "kvd put" && span.Id == step.Parent)));
         _collector.Bodies.ShouldAllBe(body => !body.Contains("secret-", StringComparison.Ordinal));
     }
 

@@ -62,7 +62,12 @@ internal sealed class ServiceTokenTests
         await File.WriteAllTextAsync(_cluster.PathOf("kvd"), _token);
         (await RunAsync(null, "put app/e/1 v")).Error.ShouldContain($"{variable} is empty");
         (await RunAsync(null, "version")).Error.ShouldBe("");
-        (await RunAsync("n\n", "snapshot restore f --prefix app/ --overwrite")).Error.ShouldContain("is not yes");
+        var snapshot = _cluster.PathOf($"{variable}.kvsnap");
+        _cluster.OutputOf("snapshot", "save", snapshot);
+        (await RunAsync(null, "put app/e/1 changed")).Code.ShouldBe(0);
+        var declined = await RunAsync("n\n", $"snapshot restore {snapshot} --prefix app/e/ --overwrite");
+        declined.Error.ShouldContain("is not yes");
+        (await RunAsync(null, "get app/e/1")).Out.ShouldStartWith("changed");
         (await RunAsync("n\n", "delete --prefix app/e/")).Code.ShouldBe(2);
         (await RunAsync("yes\n", "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 1.\n");
         (await RunAsync(null, "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 0.\n");

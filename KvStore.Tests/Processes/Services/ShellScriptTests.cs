@@ -30,7 +30,7 @@ internal sealed class ShellScriptTests : ServiceFixture
             kvctl put $KEY/a live --timeout 30s
             echo '{"kvs":[{"key":"YQ=="}{{more}}]}' | kvctl import - --prefix $KEY/ {{option}}
             """);
-        (result.ExitCode, ValueOf($"{Key}/a")).ShouldBe((0, value), result.Error);
+        (result.ExitCode, ValueOf($"{Key}/a")).ShouldBe((value == "live" ? 10 : 0, value), result.Error);
         result.Error.Contains("--allow-empty").ShouldBe(value == "live");
         (ValueOf($"{Key}/b") is null).ShouldBe(more == "");
     }
