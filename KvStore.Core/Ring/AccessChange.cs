@@ -70,7 +70,8 @@ internal static class AccessChange
         if (view.Down.Count > 0)
             throw new ChangeRefusedException(
                 $"{Spoken.And(view.Down.Select(topology.NameOf))} would be locked out, because the new key does not reach "
-                + $"{(view.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
+                + $"{(view.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster "
+                + $"with {Remedy.Leave(topology.NameOf(view.Down.First()))}", KvError.Unavailable);
         if (!view.IsCurrent)
             throw new ChangeRefusedException("not all members have the newest topology yet: repeat the command in a moment", KvError.Unavailable);
         if (topology.Former.FirstOrDefault() is { } former)

@@ -18,7 +18,7 @@ internal abstract class BoundedAssignment
     private readonly int[] _caps;
     private readonly FairShare[] _shares;
 
-    protected BoundedAssignment(int itemCount, int slotsPerItem, FairShare[] shares, int[] minimums, int[] caps)
+    protected BoundedAssignment(int itemCount, int slotsPerItem, FairShare[] shares, int tolerancePercent)
     {
         ItemCount = itemCount;
         _slotsPerItem = slotsPerItem;
@@ -26,8 +26,8 @@ internal abstract class BoundedAssignment
         Array.Fill(_slots, Vacant);
         _loads = new int[shares.Length];
         _shares = shares;
-        _minimums = minimums;
-        _caps = caps;
+        _minimums = Array.ConvertAll(shares, share => share.Floor(tolerancePercent));
+        _caps = Array.ConvertAll(shares, share => share.Cap(tolerancePercent));
     }
 
     protected int ItemCount { get; }
@@ -53,33 +53,52 @@ internal abstract class BoundedAssignment
     }
 
     /// <summary>Fills free slots, then raises nodes to their minimum, and then relieves those above their cap.</summary>
-    public void Balance()
+    /// <returns>False if no assignment meets the bounds.</returns>
+    public bool TryBalance()
     {
         for (var item = 0; item < ItemCount; item++)
         {
             for (var slot = 0; slot < _slotsPerItem; slot++)
             {
-                if (NodesOf(item)[slot] == Vacant) Fill(item, slot);
+                if (NodesOf(item)[slot] == Vacant && !TryFill(item, slot)) return false;
             }
         }
 
         for (var node = 0; node < _loads.Length; node++)
         {
-            while (_loads[node] < _minimums[node]) Raise(node);
+            while (IsBelowMinimum(node))
+                if (!TryRaise(node)) return false;
         }
 
         for (var node = 0; node < _loads.Length; node++)
         {
-            while (_loads[node] > _caps[node]) Relieve(node);
+            while (_loads[node] > _caps[node])
+                if (!TryPassOn(node, Vacant, int.MaxValue)) return false;
         }
+
+        return true;
     }
 
-    private void Fill(int item, int slot)
+    protected bool IsBelowMinimum(int node) => _loads[node] < _minimums[node];
+
+    /// <summary>Orders nodes by their load over their share, the lowest first.</summary>
+    protected IEnumerable<int> Neediest(IEnumerable<int> nodes) => nodes.OrderBy(node => _loads[node] / _shares[node].Value);
+
+    /// <summary>Moves an item to another node, if that breaks no bound and no rule.</summary>
+    protected bool TryTransfer(int item, int giver, int taker)
+    {
+        if (_loads[giver] <= _minimums[giver] || _loads[taker] >= _caps[taker] || !Fits(item, taker, giver)) return false;
+        Put(item, NodesOf(item).IndexOf(giver), taker);
+        return true;
+    }
+
+    private bool TryFill(int item, int slot)
     {
         var node = FirstFitting(item, _minimums);
         if (node == Vacant) node = FirstFitting(item, _caps);
         if (node == Vacant) node = FreeSlot(item);
         Put(item, slot, node);
+        return node != Vacant;
     }
 
     /// <summary>
@@ -96,7 +115,7 @@ internal abstract class BoundedAssignment
             }
         }
 
-        throw new InvariantException("no slot for a replica although the caps allow one");
+        return Vacant;
     }
 
     private int FirstFitting(int item, int[] limits)
@@ -110,7 +129,7 @@ internal abstract class BoundedAssignment
     }
 
     /// <summary>Takes one item from the node that can best spare one. Direct transfers come first, because they move only one item.</summary>
-    private void Raise(int node)
+    private bool TryRaise(int node)
     {
         var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _minimums[donor]).ToArray();
         Array.Sort(donors, ByNeedToGive);
@@ -118,16 +137,11 @@ internal abstract class BoundedAssignment
         {
             foreach (var donor in donors)
             {
-                if (TryPassOn(donor, node, longestPath)) return;
+                if (TryPassOn(donor, node, longestPath)) return true;
             }
         }
 
-        Invariant.Fail("the minimums can be met");
-    }
-
-    private void Relieve(int node)
-    {
-        if (!TryPassOn(node, Vacant, int.MaxValue)) Invariant.Fail("the caps can be met");
+        return false;
     }
 
     private int ByNeedToGive(int a, int b)

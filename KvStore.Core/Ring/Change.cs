@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using static KvStore.Core.Ring.Transition;
 
 namespace KvStore.Core.Ring;
 
@@ -21,7 +22,10 @@ public static class Change
         ChangeRequest.Relocate relocate => Relocate(topology, Named(topology, relocate.Node), relocate.Address),
         ChangeRequest.Replace { IsPlan: true } replace when DepartureOf(topology, replace.Node) is { } done => new ChangeResult(topology, done),
         ChangeRequest.Replace replace => Replace(topology, replace, view),
-        ChangeRequest.Rebalance rebalance => Rebalance(topology, rebalance, view),
+        ChangeRequest.Rebalance rebalance => LayoutChange.Rebalance(topology, rebalance, view),
+        ChangeRequest.Rearrange rearrange => LayoutChange.Rearrange(topology, rearrange, view),
+        ChangeRequest.Repair repair => AbsenceChange.Repair(topology, repair.Nodes, view),
+        ChangeRequest.Return back => AbsenceChange.Return(topology, back.Nodes, view),
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
         ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span),
@@ -45,11 +49,16 @@ public static class Change
     public static Topology Finish(Topology topology, ClusterView view)
     {
         var members = topology.Members.RemoveAll(member =>
-            !member.TakesReplicas && view.IsReleased(member.Id)
+            member.IsLeaving && view.IsReleased(member.Id)
                 && (view.IsGone(member.Id, OpenOperation(topology, member)?.StartedMs ?? view.NowMs) || view.Empty.Contains(member.Id)));
-        bool IsDone(ClusterOperation operation) => operation.Kind == OperationKind.Rebalance
-            ? view.IsSettled
-            : !members.Any(member => member.Id.Value == operation.Node && !member.TakesReplicas) && view.HasItsShare(topology, new NodeId(operation.Brings));
+        bool IsDone(ClusterOperation operation) => operation switch
+        {
+            { IsReturn: true } => view.HasItsShare(topology, new NodeId(operation.Node)),
+            { Kind: OperationKind.Rebalance } => view.IsSettled,
+            _ when members.Any(member => member.Id.Value == operation.Node && member.IsLeaving) => false,
+            { Kind: OperationKind.Retire } => members.All(member => !member.Absence.IsAbsent || view.IsReleased(member.Id)),
+            _ => view.HasItsShare(topology, new NodeId(operation.Brings)),
+        };
         var operations =
             topology.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, view) : operation);
         return members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations) && !topology.Former.Any(view.IsForgotten)
@@ -60,9 +69,10 @@ public static class Change
     private static ChangeResult Join(Topology topology, NewMember node, ClusterView view)
     {
         if (Known(topology, node) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
-        var joining = MemberOf(node, topology, replaced: null);
+        var joining = MemberOf(node, topology, replaced: null) with { Team = Teams.Incomplete(topology.Members, topology.Layout) };
         var members = topology.Members.Add(joining);
-        return Begin(topology, OperationKind.Join, joining, successor: null, members, Placed(topology, members, view), view);
+        var wanted = Placed(topology, members, view.Held(topology), reunites: joining.Team != 0);
+        return Begin(topology, OperationKind.Join, joining, successor: null, members, wanted, view);
     }
 
     private static ChangeResult Leave(Topology topology, ClusterMember leaving, OperationKind kind, ClusterView view)
@@ -80,8 +90,8 @@ public static class Change
             && topology.Find(new NodeId(operation.Node)) is not null) is { } replacement)
             return Cancel(topology, replacement.Id, view);
         var members = WithoutDataOn(leaving, topology);
-        RequireTakers(members, leaving, view);
-        return Begin(topology, kind, leaving, successor: null, members, Placed(topology, members, view), view);
+        if (leaving.TakesReplicas) RequireTakers(members, leaving, view);
+        return Begin(topology, kind, leaving, successor: null, members, Placed(topology, members, view.Held(topology)), view);
     }
 
     /// <summary>
@@ -94,8 +104,9 @@ public static class Change
     }
 
     /// <summary>
-    /// The new node takes exactly the replicas of the old one. If it is the same host with an empty disk, the old member is removed at once, because two
-    /// members cannot have one address. So is the placeholder of a lost node. If another host has the same name, the old member is renamed.
+    /// The new node takes the team and the replicas of the old one, as far as its zone allows. If it is the same host with an empty disk, the old member
+    /// is removed at once, because two members cannot have one address. So is the placeholder of a lost node. If another host has the same name, the old
+    /// member is renamed.
     /// </summary>
     private static ChangeResult Replace(Topology topology, ChangeRequest.Replace request, ClusterView view)
     {
@@ -105,7 +116,8 @@ public static class Change
             operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)
             throw new ChangeRefusedException(
                 $"{open.SuccessorName} takes the place of {old.Name} already. To let another node do that, first type 'sudo kvctl op cancel {open.Id}'");
-        var successor = MemberOf(request.By with { Weight = (uint)old.Weight }, topology, old);
+        var newcomer = request.By with { Weight = (uint)old.Weight, Zone = ZoneOf(request.By, old, topology) };
+        var successor = MemberOf(newcomer, topology, old) with { Team = old.Team };
         var isSameHost = successor.Address == old.Address;
         if (isSameHost) RequireDispensable(topology, old, view);
         var others = GoesAtOnce(old, successor.Address)
@@ -119,23 +131,18 @@ public static class Change
             var given = nodes.Contains(old.Id) || !holders.Contains(old.Id) ? old.Id : nodes.FirstOrDefault(node => !holders.Contains(node));
             return [.. nodes.Select(node => node == given ? successor.Id : node)];
         });
-        return Begin(topology, OperationKind.Replace, old, successor, others.Add(successor), wanted, view);
+        var members = others.Add(successor);
+        return Begin(topology, OperationKind.Replace, old, successor, members, Placed(topology, members, wanted, reunites: !old.TakesReplicas), view);
     }
 
-    private static ChangeResult Rebalance(Topology topology, ChangeRequest.Rebalance request, ClusterView view)
+    /// <summary>
+    /// A host stays in the zone that the topology gives it, because its own setting may be older than a change of zones.
+    /// A node without a zone takes that of the old one, so that zones go on counting.
+    /// </summary>
+    private static string ZoneOf(NewMember node, ClusterMember old, Topology topology)
     {
-        var members = topology.Members;
-        foreach (var (name, weight) in request.Weights)
-        {
-            var member = Named(topology, name);
-            members = members.SetItem(topology.Members.IndexOf(member), member with { Weight = Weight(name, weight) });
-        }
-
-        var wanted = topology.Wanted;
-        var isBalanced = Placement.Place(members, topology.PartitionCount, wanted).Nodes.SequenceEqual(wanted.Nodes);
-        return isBalanced && members.SequenceEqual(topology.Members)
-            ? new ChangeResult(topology, topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance }))
-            : Begin(topology, OperationKind.Rebalance, about: null, successor: null, members, Placed(topology, members, view), view);
+        var isSameHost = node.Address == old.Address && !old.IsVacant;
+        return node.Zone.Length == 0 || (isSameHost && topology.Level.Number >= FeatureLevel.Sites) ? old.Zone : node.Zone;
     }
 
     private static ChangeResult Cancel(Topology topology, ulong id, ClusterView view)
@@ -155,7 +162,7 @@ public static class Change
                 members = WithoutDataOn(node!, topology);
                 return Begin(topology, OperationKind.Leave, node, successor: null, members, Kept(topology, members, view), view);
             case OperationKind.Replace:
-                if (topology.Find(new NodeId(operation.Successor)) is not { TakesReplicas: true } successor)
+                if (topology.Find(new NodeId(operation.Successor)) is not { IsLeaving: false } successor)
                 {
                     // It has been replaced itself.
                     members = members.Replace(node!, node! with { State = MemberState.Active });
@@ -165,18 +172,23 @@ public static class Change
                 members = members.Replace(node!, node! with { State = MemberState.Active, Name = operation.Name })
                     .Replace(successor, MakingWay(successor, operation.Name, topology));
                 return Begin(topology, OperationKind.Leave, successor, successor: null, members, Kept(topology, members, view), view);
+            case OperationKind.Retire when !node!.IsLeaving:
+                members = members.Replace(node, node with { Absence = node.Absence.Ended(view.NowMs) });
+                break;
             case OperationKind.Leave or OperationKind.Retire:
                 members = members.Replace(node!, node! with { State = MemberState.Active });
                 break;
             case OperationKind.Rebalance:
-                members = [.. members.Select(member => member with { Weight = (int)operation.WeightBefore(member.Id.Value, (uint)member.Weight) })];
+                (topology, members) = LayoutChange.Undo(topology, operation);
                 break;
         }
 
         var ended = Ended(operation, OperationResult.Cancelled, view);
-        var wanted = Kept(topology, members, view);
-        return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), view), ended,
-            wanted.MovesFrom(view.Held(topology)));
+        var held = view.Held(topology);
+
+        // Restored zones and teams bring their rules back, so replicas return where these rules need them.
+        var wanted = operation.Before is null ? Kept(topology, members, view) : Placed(topology, members, held, reunites: true);
+        return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), view), ended, wanted.MovesFrom(held));
     }
 
     private static ChangeResult Relocate(Topology topology, ClusterMember member, string address)
@@ -198,79 +210,15 @@ public static class Change
     private static ChangeResult Pause(Topology topology, bool isPaused) =>
         new(topology.IsPaused == isPaused ? topology : topology.Next(topology.Members, isPaused: isPaused), Operation: null);
 
-    /// <summary>Begins an operation, and cancels older ones about the same node. Operations that remove other nodes continue.</summary>
-    private static ChangeResult Begin(
-        Topology topology, OperationKind kind, ClusterMember? about, ClusterMember? successor, ImmutableArray<ClusterMember> members, Placement wanted,
-        ClusterView view)
-    {
-        var replicas = wanted.MovesFrom(view.Held(topology));
-        var begun = new ClusterOperation
-        {
-            Id = topology.Version + 1,
-            Kind = kind,
-            StartedMs = view.NowMs,
-            Node = about?.Id.Value ?? 0,
-            Name = about?.Name ?? "",
-            Successor = successor?.Id.Value ?? 0,
-            SuccessorName = successor?.Name ?? "",
-            Replicas = (uint)replicas,
-            Bytes = (ulong)(replicas * view.ReplicaBytes),
-            WeightsBefore = kind == OperationKind.Rebalance ? WeightsBefore(topology, members) : [],
-        };
-        var othersLeaving = members.Where(member => !member.TakesReplicas && member.Id != about?.Id).Select(member => member.Id.Value).ToHashSet();
-        var operations = topology.Operations
-            .Select(older => older.IsOpen && (about is null ? older.Kind == kind : older.IsAbout(begun.Node) && !othersLeaving.Contains(older.Node))
-            ? Ended(older, OperationResult.Cancelled, view)
-            : older)
-            .Append(begun);
-        return new ChangeResult(Next(topology, members, wanted, operations, view), begun, replicas);
-    }
-
-    /// <summary>The weights that members get back if a rebalance is cancelled. A new rebalance takes them over from an open one, which it ends.</summary>
-    private static NodeWeight[] WeightsBefore(Topology topology, ImmutableArray<ClusterMember> members)
-    {
-        var older = topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance });
-        return
-        [
-            .. topology.Members.Select(
-            member => new NodeWeight(member.Id.Value, older?.WeightBefore(member.Id.Value, (uint)member.Weight) ?? (uint)member.Weight))
-                .Where(before => members.Any(member => member.Id.Value == before.Node && member.Weight != before.Weight)),
-        ];
-    }
-
-    private static Topology Next(
-        Topology topology, ImmutableArray<ClusterMember> members, Placement wanted, IEnumerable<ClusterOperation> operations, ClusterView view)
-    {
-        var all = operations.ToImmutableArray();
-        var forgotten = all.Where(operation => !operation.IsOpen).SkipLast(Topology.MaxEndedOperations).ToHashSet();
-        var former = topology.Former.RemoveAll(view.IsForgotten).AddRange(topology.MembersNotIn(members).Select(view.Remember).OfType<FormerMember>());
-        return topology.Next(members, wanted, all.RemoveAll(forgotten.Contains), former: former);
-    }
-
-    private static ClusterOperation Ended(ClusterOperation operation, OperationResult result, ClusterView view) =>
-        operation with { Result = result, EndedMs = view.NowMs };
-
-    /// <summary>Spreads the data over the members. What they have already counts, so that as little as possible is copied.</summary>
-    private static Placement Placed(Topology topology, ImmutableArray<ClusterMember> members, ClusterView view) =>
-        Placement.Place(members, topology.PartitionCount, view.Held(topology));
-
-    /// <summary>The data stays where it is, except on members that leave.</summary>
-    private static Placement Kept(Topology topology, ImmutableArray<ClusterMember> members, ClusterView view)
-    {
-        var held = view.Held(topology);
-        var takers = members.Where(member => member.TakesReplicas).Select(member => member.Id).ToHashSet();
-        return Placed(topology, members, view)
-            .With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
-    }
-
     private static ImmutableArray<ClusterMember> WithoutDataOn(ClusterMember leaving, Topology topology)
     {
         var members = leaving.IsVacant ? topology.Members.Remove(leaving) : topology.Members.Replace(leaving, leaving with { State = MemberState.Leaving });
-        return members.Count(member => member.TakesReplicas) >= Topology.MinMembers
-            ? members
-            : throw new ChangeRefusedException(
-                $"{leaving.Name} cannot leave, because every partition needs {Topology.ReplicasPerPartition} nodes. To put another node in its place: "
-                + $"'sudo kvctl cluster replace {leaving.Name}'");
+        if (members.Count(member => member.TakesReplicas) >= Topology.MinMembers) return members;
+        var absent = members.FirstOrDefault(member => !member.IsLeaving && member.Absence.IsAbsent);
+        throw new ChangeRefusedException(
+            $"{leaving.Name} cannot leave, because every partition needs {Topology.ReplicasPerPartition} nodes. "
+            + (absent is null ? "" : $"Start {absent.Name}, and wait until it has taken its share back. ")
+            + $"To put another node in its place: 'sudo kvctl cluster replace {leaving.Name}'");
     }
 
     /// <summary>
@@ -306,10 +254,6 @@ public static class Change
     private static ClusterOperation? OpenOperation(Topology topology, ClusterMember about) =>
         topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(about.Id.Value));
 
-    private static ClusterMember Named(Topology topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
-        ?? throw new ChangeRefusedException($"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}",
-            KvError.NotFound);
-
     /// <summary>Whether a member is removed in the same change in which another one at this address replaces it.</summary>
     private static bool GoesAtOnce(ClusterMember replaced, string address) => replaced.Address == address || replaced.IsVacant;
 
@@ -336,10 +280,6 @@ public static class Change
             Incarnation = node.Incarnation,
         };
     }
-
-    private static int Weight(string name, uint weight) => weight is >= 1 and <= ClusterMember.MaxWeight
-        ? (int)weight
-        : throw new ChangeRefusedException($"{name} cannot have the weight {weight}: it must be 1 to {ClusterMember.MaxWeight}");
 
     /// <summary>The data on a node may only be given up while the other voters of each of its partitions are a majority.</summary>
     private static void RequireDispensable(Topology topology, ClusterMember old, ClusterView view)

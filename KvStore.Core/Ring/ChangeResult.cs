@@ -10,6 +10,9 @@ namespace KvStore.Core.Ring;
 /// <param name="Replicas">How many replicas must be copied to other nodes.</param>
 public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
 {
+    /// <summary>What the operator should know besides the <see cref="ChangeWarnings"/> of every change, as a whole sentence.</summary>
+    internal string? Warning { get; init; }
+
     /// <summary>The answer to the request.</summary>
     /// <param name="before">The topology before the change.</param>
     /// <param name="view">The view of the cluster at that time.</param>
@@ -18,6 +21,8 @@ public readonly record struct ChangeResult(Topology Topology, ClusterOperation? 
     {
         var begun = Operation;
         var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
+        List<long> received = Replicas == 0 ? [] : [.. ChangeWarnings.BytesReceived(before, Topology.Wanted, view).Select(node => node.Value)];
+        var isPlaced = begun is not null && Topology != before;
         return new ChangeReply
         {
             Version = Topology.Version,
@@ -25,8 +30,9 @@ public readonly record struct ChangeResult(Topology Topology, ClusterOperation? 
             Ended = [.. before.Operations.Where(operation => operation.IsOpen && operation.Id != begun?.Id && !open.Contains(operation.Id))],
             Replicas = (uint)Replicas,
             AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
-            Bytes = (ulong)(Replicas * view.ReplicaBytes),
-            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(view.Held(before)) * view.ReplicaBytes / moveRate),
+            Bytes = (ulong)received.Sum(),
+            Seconds = (uint)Math.Ceiling((double)received.DefaultIfEmpty().Max() / moveRate),
+            Warnings = [.. Warning is null ? [] : (string[])[Warning], .. isPlaced ? ChangeWarnings.Of(before, Topology, view) : []],
             GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true }
                 && !view.IsUp(new NodeId(begun.Node))
                 ? $"{begun.Name} cannot be reached. Fast writes that only it has are missing until it starts"

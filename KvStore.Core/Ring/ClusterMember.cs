@@ -18,7 +18,7 @@ public sealed record ClusterMember
     /// <summary>"host:port" at which peers and clients reach it, 1 to 255 bytes, unique in the cluster.</summary>
     public required string Address { get; init; }
 
-    /// <summary>The failure zone, at most 255 bytes. Members without a zone share the zone "".</summary>
+    /// <summary>The failure zone, at most 255 bytes, or empty. Zones count only while every member has one.</summary>
     public string Zone { get; init; } = "";
 
     /// <summary>Its share of the data, compared to other members, 1 to 64.</summary>
@@ -32,5 +32,12 @@ public sealed record ClusterMember
     public bool IsVacant => State == MemberState.Vacant;
 
     /// <summary>Whether <see cref="Placement.Place"/> may give it replicas.</summary>
-    public bool TakesReplicas => State != MemberState.Leaving;
+    public bool TakesReplicas => !IsLeaving && !Absence.IsAbsent;
+
+    internal bool IsLeaving => State == MemberState.Leaving;
+
+    /// <summary>The members of a team replicate with each other. 0 = it has no team.</summary>
+    internal byte Team { get; init; }
+
+    internal Absence Absence { get; init; }
 }

@@ -53,6 +53,15 @@ public sealed record ClusterView
     /// <summary>How large a replica is on average.</summary>
     public long ReplicaBytes { get; init; }
 
+    /// <summary>How large one replica of each partition is. A partition is missing if no primary of a recent release reports it.</summary>
+    internal IReadOnlyDictionary<PartitionId, long> Sizes { get; init; } = new Dictionary<PartitionId, long>();
+
+    /// <summary>The free disk space of each member above its reserve, if that is known.</summary>
+    internal IReadOnlyDictionary<NodeId, long> SpareBytes { get; init; } = new Dictionary<NodeId, long>();
+
+    /// <summary>For how long each member has been up and healthy without a break. 0 or missing = it is not.</summary>
+    internal IReadOnlyDictionary<NodeId, ulong> HealthyMs { get; init; } = new Dictionary<NodeId, ulong>();
+
     /// <param name="topology">The newest topology.</param>
     /// <param name="reports">The reports of all members that are up.</param>
     /// <param name="nowMs">See <see cref="NowMs"/>.</param>
@@ -84,10 +93,16 @@ public sealed record ClusterView
             Levels = reports.DistinctBy(report => report.Node).ToDictionary(report => new NodeId(report.Node), report => report.FeatureLevel),
             AwaitRestart = [.. reports.Where(report => report.AwaitsRestart).Select(report => new NodeId(report.Node))],
             ReplicaBytes = (long)(reports.Sum(report => (double)report.DataBytes) / Math.Max(1, reports.Sum(report => report.Replicas))),
+            Sizes = reports.SelectMany(report => report.Sizes).DistinctBy(size => size.Partition)
+                .ToDictionary(size => new PartitionId(size.Partition), size => (long)size.Bytes),
+            SpareBytes = reports.Where(report => report.ReserveBytes > 0).DistinctBy(report => report.Node)
+                .ToDictionary(report => new NodeId(report.Node), report => (long)report.FreeBytes - (long)report.ReserveBytes),
         };
 
         static NodeId[] Nodes(IEnumerable<ushort> numbers) => [.. numbers.Select(number => new NodeId(number))];
     }
+
+    internal long BytesOf(PartitionId partition) => Sizes.GetValueOrDefault(partition, ReplicaBytes);
 
     public bool IsUp(NodeId node) => !node.IsNone && !Down.Contains(node);
 

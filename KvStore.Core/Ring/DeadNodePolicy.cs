@@ -1,33 +1,132 @@
 using KvStore.Core.Primitives;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;
 
-/// <summary>Decides how the cluster replaces the replicas of members that stay down. These are pure functions.</summary>
+/// <summary>
+/// Decides when the cluster repairs the replicas of members that stay down, when those get their shares back, and when they
+/// are removed. These are pure functions.
+/// </summary>
 public static class DeadNodePolicy
 {
     /// <summary>
-    /// One member in this many may be down, and at least one. If more are, a network partition is the likelier cause, and new replicas would only add load.
+    /// One member in this many may be down with its replicas, and at least one. If more are, a network partition is the
+    /// likelier cause, and new replicas would only add load.
     /// </summary>
     private const int OneAwayIn = 10;
+
+    /// <summary>An absent member must be healthy for this long, or for the timeout if that is shorter.</summary>
+    private const ulong ReturnAfterMs = 60_000;
 
     /// <summary>The next change, or null.</summary>
     /// <param name="away">For each member that is down, the milliseconds since any member had a heartbeat from it.</param>
     /// <param name="timeoutMs">After this time, other nodes take over the replicas of a member. 0 = never.</param>
     public static ChangeRequest? Next(Topology topology, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
     {
-        foreach (var operation in topology.Operations)
-            if (operation is { IsOpen: true, Kind: OperationKind.Retire } && !away.ContainsKey(new NodeId(operation.Node)))
+        foreach (var operation in topology.Operations.Where(operation => operation is { IsOpen: true, Kind: OperationKind.Retire }))
+            if (topology.Find(new NodeId(operation.Node)) is { IsLeaving: true } back && !away.ContainsKey(back.Id))
                 return new ChangeRequest.Cancel(operation.Id);
-        if (timeoutMs == 0 || topology.IsPaused || away.Count > Math.Max(1, topology.Members.Length / OneAwayIn)) return null;
-        if (topology.Members.Count(member => member.TakesReplicas && view.IsUp(member.Id)) < Topology.MinMembers) return null;
-        var gone = topology.Members.FirstOrDefault(member =>
-            member.TakesReplicas && away.TryGetValue(member.Id, out var ms)
-                && Math.Min(ms, view.NowMs - Math.Min(view.NowMs, LastChangeMs(topology, member))) >= timeoutMs);
-        return gone is null ? null : new ChangeRequest.Retire(gone.Name);
+        if (topology.IsPaused) return null;
+        if (Returning(topology, view, timeoutMs) is { Count: > 0 } returning) return new ChangeRequest.Return(returning);
+        if (timeoutMs == 0) return null;
+        var dead = Dead(topology, away);
+        var due = dead.Where(member => WaitForRepairMs(topology, member, view, away, timeoutMs) == 0).Select(member => member.Name).ToList();
+        if (due.Count > 0 && HasReceivers(topology, view) && SuspectedSplit(topology, dead) is null)
+            return KeepsMembers(topology) ? new ChangeRequest.Repair(due) : new ChangeRequest.Retire(due[0]);
+
+        // The cluster keeps tombstones no longer, so it cannot wait for the member's fast writes either.
+        var expired = topology.Members.FirstOrDefault(member => member is { Absence.IsAbsent: true, IsLeaving: false }
+            && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= timeoutMs);
+        return expired is null ? null : new ChangeRequest.Retire(expired.Name);
+    }
+
+    /// <summary>Says what happens next to each member that is down or absent.</summary>
+    internal static IEnumerable<RepairNote> Notes(Topology topology, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
+    {
+        var dead = Dead(topology, away);
+        if (HasReceivers(topology, view))
+        {
+            var command = CommandFor(topology, dead.Select(member => member.Name));
+            var obstacle = timeoutMs == 0 ? "dead_node_timeout is 0" : topology.IsPaused ? "moves are paused" : SuspectedSplit(topology, dead);
+            foreach (var member in dead)
+            {
+                var when = After(WaitForRepairMs(topology, member, view, away, timeoutMs));
+                var next = KeepsMembers(topology) ? $"Other nodes take its replicas {when}" : $"Other nodes take its replicas {when}, and it is removed";
+                yield return new RepairNote(member.Id.Value, obstacle is null
+                    ? $"{next}. To begin at once: {command}."
+                    : $"No automatic repair begins, because {obstacle}. To move the replicas to the nodes that are up: {command}.");
+            }
+        }
+
+        foreach (var member in Absent(topology))
+        {
+            var waitMs = WaitForReturnMs(topology, member, view, timeoutMs);
+            yield return new RepairNote(member.Id.Value,
+                topology.IsPaused ? "It takes its share back after 'sudo kvctl op resume'."
+                : view.HealthyMs.GetValueOrDefault(member.Id) == 0 ? $"It takes its share back when it has been healthy for {Duration((ulong)waitMs)}."
+                : $"It takes its share back {After((ulong)Math.Max(0, waitMs))}. To begin at once: 'sudo kvctl cluster rebalance'.");
+        }
+    }
+
+    /// <summary>The commands that move the replicas of dead members to the live ones.</summary>
+    internal static string CommandFor(Topology topology, IEnumerable<string> dead) =>
+        KeepsMembers(topology) ? "'sudo kvctl cluster repair'" : Spoken.And(dead.Select(Remedy.Leave));
+
+    /// <summary>Whether the topology can record an absence. Otherwise a repair removes the member.</summary>
+    internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.Sites;
+
+    /// <summary>The members that are down, and whose replicas no change moves to others yet.</summary>
+    private static List<ClusterMember> Dead(Topology topology, IReadOnlyDictionary<NodeId, ulong> away) =>
+        [.. topology.Members.Where(member => member.TakesReplicas && away.ContainsKey(member.Id))];
+
+    private static IEnumerable<ClusterMember> Absent(Topology topology) =>
+        topology.Members.Where(member => member is { Absence.IsAbsent: true, IsLeaving: false });
+
+    private static bool HasReceivers(Topology topology, ClusterView view) =>
+        topology.Members.Count(member => member.TakesReplicas && view.IsUp(member.Id)) >= Topology.MinMembers;
+
+    /// <summary>Says why the dead members may be the far side of a network partition, as a clause. Null if they probably are not.</summary>
+    private static string? SuspectedSplit(Topology topology, List<ClusterMember> dead)
+    {
+        var zones = topology.Members.Where(member => member.TakesReplicas && member.Zone.Length > 0).GroupBy(member => member.Zone);
+        if (zones.Any(zone => zone.Count() > 1 && zone.All(dead.Contains))) return "a whole zone is down, which may be a network partition";
+        return dead.Count > Math.Max(1, topology.Members.Length / OneAwayIn) ? $"{dead.Count} nodes are down at once, which may be a network partition" : null;
     }
 
     /// <summary>An operator who cancels the repair has as much time again.</summary>
-    private static ulong LastChangeMs(Topology topology, ClusterMember member) =>
-        topology.Operations.Where(operation => operation.IsAbout(member.Id.Value)).Select(operation => operation.EndedMs).DefaultIfEmpty().Max();
+    private static ulong WaitForRepairMs(
+        Topology topology, ClusterMember member, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
+    {
+        // An end that lies in the future is from before the clocks were set back.
+        var sinceChangeMs = topology.Operations.Where(operation => operation.IsAbout(member.Id.Value) && operation.EndedMs <= view.NowMs)
+            .Select(operation => view.NowMs - operation.EndedMs).DefaultIfEmpty(ulong.MaxValue).Min();
+        return timeoutMs - Math.Min(timeoutMs, Math.Min(away[member.Id], sinceChangeMs));
+    }
+
+    /// <summary>
+    /// Returns the members whose wait is over. They wait once more for others that are nearly ready. Otherwise the first node
+    /// of a zone would copy a replica of every partition, and then pass most of them on.
+    /// </summary>
+    private static List<string> Returning(Topology topology, ClusterView view, ulong timeoutMs)
+    {
+        var waits = Absent(topology).Where(member => view.IsUp(member.Id) && view.HealthyMs.GetValueOrDefault(member.Id) > 0)
+            .Select(member => (member.Name, Ms: WaitForReturnMs(topology, member, view, timeoutMs))).ToList();
+        var firstMs = (long)FirstReturnMs(timeoutMs);
+        var mayWait = waits.Exists(wait => wait.Ms > 0 && wait.Ms <= firstMs) && waits.TrueForAll(wait => wait.Ms > -firstMs);
+        return mayWait ? [] : [.. waits.Where(wait => wait.Ms <= 0).Select(wait => wait.Name)];
+    }
+
+    /// <summary>The result is negative if the wait is over. A member that flaps waits longer, unless no third node is up without it.</summary>
+    private static long WaitForReturnMs(Topology topology, ClusterMember member, ClusterView view, ulong timeoutMs)
+    {
+        var backoff = HasReceivers(topology, view) ? member.Absence.Backoff : 1;
+        return (long)(FirstReturnMs(timeoutMs) * backoff) - (long)view.HealthyMs.GetValueOrDefault(member.Id);
+    }
+
+    private static ulong FirstReturnMs(ulong timeoutMs) => timeoutMs == 0 ? ReturnAfterMs : Math.Min(timeoutMs, ReturnAfterMs);
+
+    private static string After(ulong ms) => ms < 1000 ? "in a moment" : $"in {Duration(ms)}";
+
+    private static string Duration(ulong ms) => SpokenDuration.Of(TimeSpan.FromSeconds(Math.Round(ms / 1000.0)));
 }

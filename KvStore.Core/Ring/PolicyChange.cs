@@ -8,9 +8,7 @@ internal static class PolicyChange
 {
     public static ChangeResult Enable(Topology topology, ChangeRequest.EnableHistory change)
     {
-        if (topology.Level.Number < FeatureLevel.Retention)
-            throw new ChangeRefusedException(
-                "key histories need feature level 3: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+        Transition.RequireLevel(topology, FeatureLevel.Retention, "key histories");
         var old = Array.Find(topology.Histories.All, policy => policy.HasPrefix(change.Prefix.Span));
         var policy = new HistoryPolicy(
             change.Prefix,

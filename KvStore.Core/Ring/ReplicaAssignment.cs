@@ -1,39 +1,62 @@
 namespace KvStore.Core.Ring;
 
-/// <summary>Chooses the three nodes of every partition: distinct failure groups, the ring's order, bounded loads.</summary>
-internal sealed class ReplicaAssignment(FairShare[] shares, int[] groups, int[][] ringOrder) : BoundedAssignment(
-    ringOrder.Length,
-    Topology.ReplicasPerPartition,
-    shares,
-    Array.ConvertAll(shares, s => s.ReplicaFloor),
-    Array.ConvertAll(shares, s => s.ReplicaCap))
+/// <summary>Chooses the three nodes of every partition: the zone rules, the order of preference, bounded loads.</summary>
+/// <param name="candidates">For each partition, the nodes that may hold it, the preferred ones first.</param>
+internal sealed class ReplicaAssignment(FairShare[] shares, ZoneRules rules, int[][] candidates)
+    : BoundedAssignment(candidates.Length, Topology.ReplicasPerPartition, shares, TolerancePercent)
 {
-    private readonly int[][] _ranks = Array.ConvertAll(ringOrder, Inverse);
+    private const int TolerancePercent = 10;
+    private const int NoCandidate = -1;
 
-    /// <summary>Keeps an existing replica, unless its failure group now holds another one of the partition.</summary>
-    public void Keep(int partition, int slot, int node)
+    private readonly int[][] _ranks = Array.ConvertAll(candidates, order => Inverse(order, rules.Takers.Length));
+
+    /// <summary>Keeps the existing replicas of a partition, as far as the rules allow them.</summary>
+    public void Keep(int partition, int[] nodes)
     {
-        if (Fits(partition, node, Vacant)) Put(partition, slot, node);
+        foreach (var (slot, node) in nodes.Index())
+            if (node != Vacant && Fits(partition, node, Vacant)) Put(partition, slot, node);
     }
 
-    protected override bool Fits(int item, int node, int leaving)
+    /// <summary>
+    /// Gives replicas back to the teams of their partitions, as far as the bounds allow. Then the nodes that are below
+    /// their minimum take replicas from their teammates, so that they need none of another team.
+    /// </summary>
+    /// <param name="isInTeam">Whether a node belongs to the team of a partition.</param>
+    public void Reunite(Func<int, int, bool> isInTeam)
     {
-        foreach (var held in NodesOf(item))
+        while (TransferWhere((partition, giver, _) => !isInTeam(partition, giver)))
         {
-            if (held == node) return false;
-            if (held != Vacant && held != leaving && groups[held] == groups[node]) return false;
         }
 
-        return true;
+        TransferWhere((_, _, taker) => IsBelowMinimum(taker));
+
+        bool TransferWhere(Func<int, int, int, bool> isWanted)
+        {
+            var hasMoved = false;
+            for (var partition = 0; partition < ItemCount; partition++)
+            {
+                foreach (var taker in Neediest(candidates[partition].Where(node => isInTeam(partition, node))))
+                {
+                    var givers = Neediest(NodesOf(partition).ToArray().Where(node => node != Vacant)).Reverse();
+                    hasMoved |= givers.Any(giver => isWanted(partition, giver, taker) && TryTransfer(partition, giver, taker));
+                }
+            }
+
+            return hasMoved;
+        }
     }
 
-    protected override ReadOnlySpan<int> Preferences(int item) => ringOrder[item];
+    protected override bool Fits(int item, int node, int leaving) =>
+        _ranks[item][node] != NoCandidate && rules.Allow(NodesOf(item), node, leaving);
+
+    protected override ReadOnlySpan<int> Preferences(int item) => candidates[item];
 
     protected override int RankOf(int item, int node) => _ranks[item][node];
 
-    private static int[] Inverse(int[] order)
+    private static int[] Inverse(int[] order, int nodeCount)
     {
-        var ranks = new int[order.Length];
+        var ranks = new int[nodeCount];
+        Array.Fill(ranks, NoCandidate);
         for (var rank = 0; rank < order.Length; rank++) ranks[order[rank]] = rank;
         return ranks;
     }

@@ -28,7 +28,7 @@ public sealed class Topology
 
     public const int MaxMembers = Limits.MaxNodes;
 
-    /// <summary>How many completed operations the topology remembers.</summary>
+    /// <summary>How many completed operations the topology remembers, and as many repairs and returns besides.</summary>
     public const int MaxEndedOperations = 32;
 
     /// <summary>The version that `cluster init` makes. Only this version defines the initial replicas.</summary>
@@ -37,6 +37,8 @@ public sealed class Topology
     private RestoreState _restore;
     private HistoryPolicies _histories = HistoryPolicies.None;
     private ClockJumps _jumps = ClockJumps.None;
+    private readonly bool _zonesCount;
+    private Layout _layout = Layout.None;
 
     /// <param name="clusterId">Drawn once, at `cluster init`; never 0.</param>
     /// <param name="version">From 1.</param>
@@ -54,6 +56,7 @@ public sealed class Topology
         NextNodeId = nextNodeId;
         Members = [.. members.OrderBy(m => m.Id)];
         Wanted = wanted;
+        _zonesCount = ZoneRules.Count(Members);
         CheckNumbers();
         CheckMembers();
         CheckReplicas();
@@ -106,6 +109,18 @@ public sealed class Topology
 
     internal ClockJumps Jumps { get => _jumps; init => _jumps = value; }
 
+    /// <exception cref="TopologyException">The teams do not fit the partitions.</exception>
+    internal Layout Layout
+    {
+        get => _layout;
+        init
+        {
+            var teams = value.PartitionTeams;
+            Require(teams.IsEmpty || (teams.Length == PartitionCount && !teams.Contains((byte)0)), "not every partition has one team");
+            _layout = value;
+        }
+    }
+
     /// <summary>Fields from a later release that this one need not understand. They are written back unchanged.</summary>
     internal ReadOnlyMemory<byte> LaterFields { get; init; }
 
@@ -124,9 +139,21 @@ public sealed class Topology
     /// <exception cref="PlacementException">Fewer than three members.</exception>
     public static Topology Form(UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, bool isSecured = false,
         FeatureLevel? level = null) =>
-        new(clusterId, FirstVersion, partitionCount, After(members), members,
-            Placement.Place(members, partitionCount))
-        { Tokens = isSecured ? [] : null, Level = level ?? FeatureLevel.Newest };
+        Form(clusterId, partitionCount, members, Layout.None, isSecured, level ?? FeatureLevel.Newest);
+
+    internal static Topology Form(
+        UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, Layout layout, bool isSecured, FeatureLevel level)
+    {
+        var teams = level.Number >= FeatureLevel.Sites
+            ? Teams.Form(members, partitionCount, layout, previous: null)
+            : new Teams([.. members], Layout.None, Placement.Place(members, partitionCount));
+        return new Topology(clusterId, FirstVersion, partitionCount, After(members), teams.Members, teams.Placement)
+        {
+            Tokens = isSecured ? [] : null,
+            Level = level,
+            Layout = teams.Layout,
+        };
+    }
 
     /// <summary>Makes the next version, with other members or with partitions on other nodes.</summary>
     /// <param name="members">A new one has <see cref="NextNodeId"/> or a greater id.</param>
@@ -157,6 +184,7 @@ public sealed class Topology
             Restore = Restore,
             Histories = Histories,
             Jumps = Jumps,
+            Layout = Layout,
             LaterFields = LaterFields,
         };
         next.CheckSuccession(this);
@@ -191,6 +219,14 @@ public sealed class Topology
         return next;
     }
 
+    /// <summary>The same version with another layout, as a step towards the next version.</summary>
+    internal Topology With(Layout layout)
+    {
+        var same = (Topology)MemberwiseClone();
+        same._layout = layout;
+        return same;
+    }
+
     /// <summary>The nodes that go if others are members next.</summary>
     public IEnumerable<ClusterMember> MembersNotIn(IReadOnlyCollection<ClusterMember> next) =>
         Members.Where(member => !member.IsVacant && !next.Any(other => other.Id == member.Id));
@@ -218,6 +254,10 @@ public sealed class Topology
 
         return null;
     }
+
+    /// <summary>Nodes with a lower rank should lead first. All have the same rank unless the cluster prefers a zone, and zones count.</summary>
+    internal int ZoneRankOf(NodeId node) =>
+        Layout.PreferredZones.IsEmpty || !_zonesCount ? 0 : Layout.RankOf(Find(node)?.Zone ?? "");
 
     /// <summary>The name of a node for people. A group may have a voter that was removed, or one that this topology does not know yet.</summary>
     public string NameOf(NodeId node) =>

@@ -21,6 +21,8 @@ namespace KvStore.Core.Ring;
 /// 15 <see cref="RestoreState"/>; only if there was a restore
 /// 16 <see cref="HistoryPolicies"/>; only if there are any
 /// 17 list of <see cref="ClockJump"/>; only if there are any
+/// 18 list of strings: the preferred zones, bytes16 team of each partition; only if there are any
+/// 19 list of members, each: u16 node id, u8 team, u8 1 = absent, u64 since ms, u8 flaps; only those that have a team, or were ever absent
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -40,6 +42,8 @@ internal static class TopologyCodec
     private const byte RestoreTag = 15;
     private const byte HistoriesTag = 16;
     private const byte JumpsTag = 17;
+    private const byte LayoutTag = 18;
+    private const byte RolesTag = 19;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -90,6 +94,9 @@ internal static class TopologyCodec
         if (!topology.Histories.IsEmpty) AddField(document, HistoriesTag, topology.Histories.Encode);
         if (!topology.Jumps.All.IsEmpty)
             AddField(document, JumpsTag, (ref WireWriter field) => field.List(topology.Jumps.All, ClockJump.Encode));
+        if (topology.Layout != Layout.None) AddField(document, LayoutTag, (ref WireWriter field) => AddLayout(ref field, topology.Layout));
+        if (topology.Members.Where(member => member.Team != 0 || member.Absence != default).ToList() is { Count: > 0 } roles)
+            AddField(document, RolesTag, (ref WireWriter field) => field.List(roles, AddRole));
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -130,6 +137,14 @@ internal static class TopologyCodec
         var restore = fields.Read(RestoreTag, RestoreState.Decode);
         var histories = fields.Read(HistoriesTag, HistoryPolicies.Decode);
         var jumps = fields.Read(JumpsTag, static (ref WireReader field) => field.ReadList(ClockJump.Decode, ClockJumps.MaxCount));
+        var layout = fields.Read(LayoutTag, ReadLayout);
+        foreach (var (node, team, absence) in fields.Read(RolesTag, static (ref WireReader field) => field.ReadList(ReadRole, Topology.MaxMembers)) ?? [])
+        {
+            var at = Array.FindIndex(members, member => member.Id == node);
+            if (at < 0) throw Corrupt($"it gives a team or an absence to {node}, which is not a member");
+            members[at] = members[at] with { Team = team, Absence = absence };
+        }
+
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -144,6 +159,7 @@ internal static class TopologyCodec
             Restore = restore,
             Histories = histories ?? HistoryPolicies.None,
             Jumps = new ClockJumps([.. jumps ?? []]),
+            Layout = layout ?? Layout.None,
             LaterFields = later.ToArray(),
         };
     }
@@ -225,6 +241,27 @@ internal static class TopologyCodec
 
         return [.. members];
     }
+
+    private static void AddLayout(ref WireWriter field, Layout layout)
+    {
+        field.List(layout.PreferredZones, static (ref element, zone) => element.String(zone));
+        field.Bytes16(layout.PartitionTeams.AsSpan());
+    }
+
+    private static Layout ReadLayout(ref WireReader field) =>
+        new([.. field.ReadList(static (ref element) => element.ReadString(), Topology.MaxMembers)], [.. field.ReadBytes16()]);
+
+    private static void AddRole(ref WireWriter element, ClusterMember member)
+    {
+        element.UInt16(member.Id.Value);
+        element.UInt8(member.Team);
+        element.Bool(member.Absence.IsAbsent);
+        element.UInt64(member.Absence.SinceMs);
+        element.UInt8(member.Absence.Flaps);
+    }
+
+    private static (NodeId Node, byte Team, Absence Absence) ReadRole(ref WireReader element) =>
+        (new NodeId(element.ReadUInt16()), element.ReadUInt8(), new Absence(element.ReadBool(), element.ReadUInt64(), element.ReadUInt8()));
 
     private static NodeId[] ReadNodes(ref WireReader field)
     {

@@ -13,7 +13,9 @@ public static class Upgrade
     public static Topology Finalize(Topology topology, ClusterView view)
     {
         if (topology.Members.FirstOrDefault(member => !view.IsUp(member.Id)) is { } away)
-            throw new ChangeRefusedException($"{away.Name} cannot be reached, and may still have the older release. Start it first");
+            throw new ChangeRefusedException(
+                $"{away.Name} cannot be reached, and may still have the older release. Start it first"
+                + (topology.Members.Length > Topology.MinMembers ? $". If it is lost for good: {Remedy.Leave(away.Name)}" : ""));
         if (topology.Members.FirstOrDefault(member => view.AwaitRestart.Contains(member.Id)) is { } old)
             throw new ChangeRefusedException($"{old.Name} still runs the old program. It restarts by itself as soon as all others are healthy: try again then");
         var common = view.LevelOfAll(topology);

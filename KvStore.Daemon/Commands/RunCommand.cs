@@ -79,6 +79,7 @@ internal static class RunCommand
         TimeoutMs = config.TimeoutMs,
         MaxClockSkewMs = config.MaxClockSkewMs,
         DeadNodeTimeoutMs = config.DeadNodeTimeoutMs,
+        RemovalTimeoutMs = config.IsDeadNodeTimeoutGiven ? null : (long)TimeSpan.FromMinutes(30).TotalMilliseconds,
         TombstoneMs = config.TombstoneDays * 24L * 3_600_000,
         MemTableBytes = config.MemTableBytes,
         BlockCacheBytes = config.BlockCacheBytes,

@@ -6,7 +6,7 @@ internal sealed class ConfigReader
     public const string VariablePrefix = "KVD_";
 
     private readonly Dictionary<string, ConfigValue> _values =
-        Settings.All.ToDictionary(s => s.Key, s => new ConfigValue(s, s.Default, "default"), StringComparer.OrdinalIgnoreCase);
+        Settings.All.ToDictionary(s => s.Key, s => new ConfigValue(s, s.Default, ConfigValue.DefaultOrigin), StringComparer.OrdinalIgnoreCase);
 
     private readonly List<string> _warnings = [];
 

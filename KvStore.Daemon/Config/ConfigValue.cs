@@ -9,6 +9,8 @@ public sealed record ConfigValue(Setting Setting, string Text, string Origin)
     /// <summary>Its text in kvd.conf, with quotes and comment; empty if it came from elsewhere.</summary>
     public string Written { get; init; } = "";
 
+    internal const string DefaultOrigin = "default";
+
     /// <summary>The origin for messages, with the line if there is one.</summary>
     public string Place => Line > 0 ? $"{Origin}, line {Line}" : Origin;
 }

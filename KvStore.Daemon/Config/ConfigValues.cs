@@ -44,12 +44,19 @@ internal static class ConfigValues
     /// <summary>1 to 64 letters, digits, dots, hyphens and underscores: safe in tables, labels and file names.</summary>
     public static string Name(ConfigValue value, bool mayBeEmpty)
     {
-        const int longest = 64;
         var text = value.Text;
-        if (text.Length == 0 && mayBeEmpty) return text;
-        if (text.Length is > 0 and <= longest && text.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_')) return text;
-        throw Refuse(value, $"1 to {longest} letters, digits, dots, hyphens or underscores");
+        return IsName(text) || (text.Length == 0 && mayBeEmpty) ? text : throw Refuse(value, NameRule);
     }
+
+    internal const string NameRule = "1 to 64 letters, digits, dots, hyphens or underscores";
+
+    internal static bool IsName(string text) => text.Length is > 0 and <= 64 && text.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
+
+    /// <summary>Different zones, separated by commas or spaces.</summary>
+    internal static string[] Zones(ConfigValue value) =>
+        ListOf(value) is var zones && Array.TrueForAll(zones, IsName) && zones.Distinct().Count() == zones.Length
+            ? zones
+            : throw Refuse(value, $"different zones, separated by commas, each of {NameRule}");
 
     /// <summary>Host names or "*", separated by commas or spaces.</summary>
     public static string[] HostNames(ConfigValue value)

@@ -110,6 +110,8 @@ public sealed record KvdConfig
 
     public required long DeadNodeTimeoutMs { get; init; }
 
+    internal bool IsDeadNodeTimeoutGiven { get; init; }
+
     public required int TombstoneDays { get; init; }
 
     public required long MoveRate { get; init; }
@@ -175,6 +177,7 @@ public sealed record KvdConfig
             HeartbeatMs = ConfigValues.Milliseconds(reader[Settings.Heartbeat], 10, 60_000),
             TimeoutMs = ConfigValues.Milliseconds(reader[Settings.Timeout], 30, 600_000),
             MaxClockSkewMs = ConfigValues.Milliseconds(reader[Settings.MaxClockSkew], 1, 3_600_000),
+            IsDeadNodeTimeoutGiven = reader[Settings.DeadNodeTimeout].Origin != ConfigValue.DefaultOrigin,
             DeadNodeTimeoutMs = ConfigValues.Milliseconds(reader[Settings.DeadNodeTimeout], 0, LongestIntervalMs),
             TombstoneDays = ConfigValues.Count(reader[Settings.TombstoneDays], 1, 3_650),
             MoveRate = ConfigValues.Bytes(reader[Settings.MoveRate], 1 << 20, 1L << 40),

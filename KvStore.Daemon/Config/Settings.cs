@@ -20,6 +20,7 @@ public static class Settings
     public static readonly Setting Members = new("cluster", "members", "");
     public static readonly Setting SecretFile = new("cluster", "secret_file", "");
     public static readonly Setting Partitions = new("cluster", "partitions", "");
+    internal static readonly Setting PreferZone = new("cluster", "prefer_zone", "");
 
     public static readonly Setting Listen = new("network", "listen", "0.0.0.0:7400", "listen address for clients and peers", "--listen");
     public static readonly Setting Advertise = new(
@@ -52,7 +53,7 @@ public static class Settings
     public static readonly Setting Heartbeat = new("replication", "heartbeat", "100ms");
     public static readonly Setting Timeout = new("replication", "timeout", "1s");
     public static readonly Setting MaxClockSkew = new("replication", "max_clock_skew", "10s");
-    public static readonly Setting DeadNodeTimeout = new("replication", "dead_node_timeout", "30m");
+    public static readonly Setting DeadNodeTimeout = new("replication", "dead_node_timeout", "5m");
     public static readonly Setting TombstoneDays = new("replication", "tombstone_days", "7");
     public static readonly Setting MoveRate = new("replication", "move_rate", "64MiB");
 
@@ -66,7 +67,7 @@ public static class Settings
     public static readonly IReadOnlyList<Setting> All =
     [
         NodeName, Zone, DataDirectory, Snapshots,
-        Members, SecretFile, Partitions,
+        Members, SecretFile, Partitions, PreferZone,
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         Api,
         Etcd, EtcdHistory,

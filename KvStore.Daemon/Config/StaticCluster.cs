@@ -14,21 +14,25 @@ public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretP
     /// <summary>Set by systemd, for LoadCredential= in the unit.</summary>
     private const string CredentialsVariable = "CREDENTIALS_DIRECTORY";
 
+    /// <summary>The zones that lead in a new cluster, the best one first.</summary>
+    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
+
     /// <summary>Returns null if no members are set.</summary>
     /// <param name="port">The port of all members, if the list names none.</param>
     /// <exception cref="ConfigException">A value is wrong, or lacks another one.</exception>
     internal static StaticCluster? Read(ConfigReader reader, ConfigSources sources, int port)
     {
         var (members, secret, partitions) = (reader[Settings.Members], reader[Settings.SecretFile], reader[Settings.Partitions]);
+        var preferred = reader[Settings.PreferZone];
         if (members.Text.Length == 0)
         {
-            return Array.Find([secret, partitions], value => value.Text.Length > 0) is { } alone
+            return Array.Find([secret, partitions, preferred], value => value.Text.Length > 0) is { } alone
                 ? throw ConfigValues.Refuse(alone, "set together with cluster.members")
                 : null;
         }
 
         var path = ConfigPath.OptionalFile(secret) ?? CredentialOf(sources) ?? Settings.DefaultSecretFile;
-        return new StaticCluster(AddressesOf(members, port), path, PartitionsOf(partitions));
+        return new StaticCluster(AddressesOf(members, port), path, PartitionsOf(partitions)) { PreferredZones = ConfigValues.Zones(preferred) };
     }
 
     private static string? CredentialOf(ConfigSources sources) =>

@@ -83,7 +83,8 @@ internal sealed class CommandTree
     private static ToolCommand Cluster() => new("cluster", "bootstrap, resize and inspect the cluster", "kvctl cluster status")
     {
         new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
-        new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
+        new ClusterRebalanceCommand(), new ClusterRepairCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(),
+        new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
         new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(), new ClusterNewSecretCommand(),
         new ClusterSecretCommand(),
     };

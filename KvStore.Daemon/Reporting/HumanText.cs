@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Reporting;
 
@@ -8,16 +9,8 @@ internal static class HumanText
     /// <summary>The width of the narrowest terminal that text is made for.</summary>
     public const int Columns = 80;
 
-    /// <summary>Bytes in the largest binary unit that keeps at least one whole: `0 B`, `1.5 KiB`, `12.0 GiB`.</summary>
-    public static string Bytes(ulong bytes)
-    {
-        ReadOnlySpan<string> units = ["KiB", "MiB", "GiB", "TiB"];
-        if (bytes < 1024) return Invariant($"{bytes} B");
-        var value = bytes / 1024.0;
-        var unit = 0;
-        for (; value >= 1024 && unit < units.Length - 1; unit++) value /= 1024;
-        return Invariant($"{value:F1} {units[unit]}");
-    }
+    /// <inheritdoc cref="Spoken.Bytes"/>
+    public static string Bytes(ulong bytes) => Spoken.Bytes(bytes);
 
     /// <summary>A share of one as per cent with one decimal: `33.3%`.</summary>
     public static string Percent(double share) => Invariant($"{share * 100:F1}%");

@@ -23,18 +23,20 @@ public static class UpgradeNews
         var what = $"{Spoken.And(lost)} {(lost.Count == 1 ? "has" : "have")} not come back during an upgrade, "
             + $"so no other node restarts automatically{(waiting.Count > 0 ? $" (waiting: {NamesOf(waiting)})" : "")}";
         var next = waiting.Concat(running).First().Member;
-        var remedy = StopSafety.Of(cluster, [next.Node]).IsSafe
+        var isMember = cluster.Members.Any(member => lost.Contains(member.Member.Name));
+        var remedy = !isMember && StopSafety.Of(cluster, [next.Node]).IsSafe
             ? $"install a release that works on all hosts. When {next.Name} is listed as waiting, restart it yourself: "
                 + "the others follow after it has run for a minute."
             : $"install a release that works on all hosts, on that of {lost[0]} last, and start {lost[0]}.";
-        return (what, $"On the host of {lost[0]}, 'sudo journalctl -u kvd' says why. To continue, {remedy}");
+        return (what, $"On the host of {lost[0]}, 'sudo journalctl -u kvd' says why. To continue, {remedy}{ForAbsent(cluster)}");
     }
 
     private static string ProgressOf(ClusterHealth cluster)
     {
         if (cluster.Members.Where(member => member.Status is { AwaitsRestart: true }).ToList() is { Count: > 0 } waiting)
             return $"The binary of {NamesOf(waiting)} was replaced. "
-                + $"{(waiting.Count == 1 ? "This node restarts" : "These nodes restart one after the other,")} as soon as all others are healthy.";
+                + $"{(waiting.Count == 1 ? "This node restarts" : "These nodes restart one after the other,")} as soon as all others are healthy."
+                + ForAbsent(cluster);
         var level = cluster.Topology.Level;
         var newer = cluster.Members.Where(member => member.Status?.FeatureLevel > level.Number).ToList();
         if (newer.Count == 0) return "";
@@ -45,11 +47,17 @@ public static class UpgradeNews
         var hours = level.Trial > level.Number ? level.TrialHours : 0;
         if (cluster.Members.Where(member => member.Status is null).ToList() is { Count: > 0 } away)
             return $"All reachable nodes run kvd {release}. A downgrade to {level.Release} stays possible until {NamesOf(away)} "
-                + $"{(away.Count == 1 ? "has" : "have")} run the new release, too, for {Duration(TrialHours - hours)}.";
+                + $"{(away.Count == 1 ? "has" : "have")} run the new release, too, for {Duration(TrialHours - hours)}.{ForAbsent(cluster)}";
         return $"kvd {release} has run everywhere for {Duration(hours)}. "
             + $"A downgrade to {level.Release} is possible for another {Duration(TrialHours - hours)}. "
             + "To rule that out now, and enable the new features: 'sudo kvctl cluster finalize-upgrade'.";
     }
+
+    /// <summary>An upgrade waits for an absent member, although the cluster needs none of its data.</summary>
+    private static string ForAbsent(ClusterHealth cluster) =>
+        cluster.Members.FirstOrDefault(member => member is { Member.IsAbsent: true, Status: null })?.Member.Name is { } name
+            ? $" If {name} is lost for good: {Remedy.Leave(name)}."
+            : "";
 
     private static string NamesOf(IEnumerable<MemberHealth> members) => Spoken.And(members.Select(member => member.Member.Name));
 

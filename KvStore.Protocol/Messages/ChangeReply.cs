@@ -7,7 +7,8 @@ namespace KvStore.Protocol.Messages;
 /// <summary>What a <see cref="ChangeRequest"/> led to, or would lead to.</summary>
 /// <remarks>
 /// <code>
-/// u64 version, list of the operation (none or one), list of ended operations, u32 replicas, u32 of, u64 bytes, string given up, u32 seconds
+/// u64 version, list of the operation (none or one), list of ended operations, u32 replicas, u32 of, u64 bytes, string given up, u32 seconds,
+/// list of strings: warnings, bytes32 <see cref="TopologyReply"/> (empty = none)
 /// </code>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -37,6 +38,12 @@ public sealed record ChangeReply
     /// <summary>How long the copying takes at least: each node copies no faster than <c>move_rate</c>.</summary>
     public uint Seconds { get; init; }
 
+    /// <summary>What else the operator should know about the change, each as whole sentences.</summary>
+    internal IReadOnlyList<string> Warnings { get; init; } = [];
+
+    /// <summary>The topology with the change, if that concerns the placement. Null otherwise, and from older releases.</summary>
+    internal TopologyReply? Topology { get; init; }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -49,6 +56,10 @@ public sealed record ChangeReply
         writer.UInt64(Bytes);
         writer.String(GivenUp);
         writer.UInt32(Seconds);
+        writer.List(Warnings, static (ref element, warning) => element.String(warning));
+        var topology = new ArrayBufferWriter<byte>();
+        Topology?.Encode(topology);
+        writer.Bytes32(topology.WrittenSpan);
         writer.Complete();
     }
 
@@ -67,6 +78,8 @@ public sealed record ChangeReply
             Bytes = reader.ReadUInt64(),
             GivenUp = reader.ReadString(),
             Seconds = reader.ReadUInt32(),
+            Warnings = reader.ReadList(static (ref element) => element.ReadString(), ushort.MaxValue),
+            Topology = reader.ReadBytes32() is { IsEmpty: false } topology ? TopologyReply.Decode(topology) : null,
         };
     }
 }

@@ -13,6 +13,8 @@ namespace KvStore.Protocol.Messages;
 /// 11 forget: u16 node    12 admit: token, bytes before    13 revoke: string token    14 change secrets: u8 1 = the older one is for clients, list of bytes16
 /// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
 /// 18 enable history: bytes16 prefix, u16 keep, u64 for    19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
+/// 21 repair: list of string name    22 return: list of string name
+/// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -20,6 +22,8 @@ namespace KvStore.Protocol.Messages;
 public abstract record ChangeRequest
 {
     private const byte ChangeSecretsKind = 14;
+    private const byte RegroupsFlag = 1;
+    private const byte PrefersFlag = 2;
 
     private ChangeRequest()
     {
@@ -51,7 +55,7 @@ public abstract record ChangeRequest
     /// <summary>Operations whose moves are complete end. The cluster sends this itself.</summary>
     public sealed record Finish : ChangeRequest;
 
-    /// <summary>The replicas of a dead member move to others. If it returns before they have moved, it keeps them. The cluster sends this itself.</summary>
+    /// <summary>The replicas of a dead member move to others, and it is removed unless it returns before. The cluster sends this itself.</summary>
     public sealed record Retire(string Node) : ChangeRequest;
 
     /// <summary>A member's address changes. Members send this when they have verified the new one.</summary>
@@ -88,6 +92,26 @@ public abstract record ChangeRequest
     /// <summary>A node has seen the cluster time jump. The cluster sends this itself.</summary>
     internal sealed record ReportJump(ClockJump Jump) : ChangeRequest;
 
+    /// <summary>The replicas of dead members move to others. They stay members, and are absent.</summary>
+    /// <param name="Nodes">Empty = all that are down.</param>
+    internal sealed record Repair(IReadOnlyList<string> Nodes) : ChangeRequest;
+
+    /// <summary>Absent members take their shares back. The cluster sends this itself.</summary>
+    internal sealed record Return(IReadOnlyList<string> Nodes) : ChangeRequest;
+
+    /// <summary>A <see cref="Rebalance"/> that also changes zones or teams. A node that does not know them refuses it whole.</summary>
+    internal sealed record Rearrange : ChangeRequest
+    {
+        public IReadOnlyList<(string Node, uint Weight)> Weights { get; init; } = [];
+
+        public IReadOnlyList<(string Node, string Zone)> Zones { get; init; } = [];
+
+        /// <summary>Null = as they are.</summary>
+        public IReadOnlyList<string>? PreferredZones { get; init; }
+
+        public bool Regroups { get; init; }
+    }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -113,6 +137,9 @@ public abstract record ChangeRequest
             EnableHistory => 18,
             DisableHistory => 19,
             ReportJump => 20,
+            Repair => 21,
+            Return => 22,
+            Rearrange => 23,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -136,11 +163,16 @@ public abstract record ChangeRequest
                 replace.By.Encode(ref writer);
                 break;
             case Rebalance rebalance:
-                writer.List(rebalance.Weights, static (ref WireWriter element, (string Node, uint Weight) weight) =>
-                {
-                    element.String(weight.Node);
-                    element.UInt32(weight.Weight);
-                });
+                writer.List(rebalance.Weights, WriteWeight);
+                break;
+            case Repair repair:
+                writer.List(repair.Nodes, WriteName);
+                break;
+            case Return back:
+                writer.List(back.Nodes, WriteName);
+                break;
+            case Rearrange rearrange:
+                WriteRearrange(ref writer, rearrange);
                 break;
             case Forget forget:
                 writer.UInt16(forget.Node);
@@ -195,7 +227,7 @@ public abstract record ChangeRequest
             1 => new Join(NewMember.Decode(ref reader)),
             2 => new Leave(reader.ReadString()),
             3 => new Replace(reader.ReadString(), NewMember.Decode(ref reader)),
-            4 => new Rebalance(reader.ReadList(static (ref WireReader element) => (element.ReadString(), element.ReadUInt32()), Limits.MaxNodes)),
+            4 => new Rebalance(ReadWeights(ref reader)),
             5 => new Cancel(reader.ReadUInt64()),
             6 => new Pause(),
             7 => new Resume(),
@@ -213,10 +245,54 @@ public abstract record ChangeRequest
             18 => new EnableHistory(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64()),
             19 => new DisableHistory(reader.ReadBytes16().ToArray()),
             20 => new ReportJump(ClockJump.Decode(ref reader)),
+            21 => new Repair(ReadNames(ref reader)),
+            22 => new Return(ReadNames(ref reader)),
+            23 => ReadRearrange(ref reader),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),
         };
         reader.End();
         return request with { IsPlan = isPlan };
+    }
+
+    private static void WriteName(ref WireWriter writer, string name) => writer.String(name);
+
+    private static string[] ReadNames(ref WireReader reader) =>
+        reader.ReadList(static (ref element) => element.ReadString(), Limits.MaxNodes);
+
+    private static void WriteWeight(ref WireWriter writer, (string Node, uint Weight) weight)
+    {
+        writer.String(weight.Node);
+        writer.UInt32(weight.Weight);
+    }
+
+    private static (string, uint)[] ReadWeights(ref WireReader reader) =>
+        reader.ReadList(static (ref element) => (element.ReadString(), element.ReadUInt32()), Limits.MaxNodes);
+
+    private static void WriteRearrange(ref WireWriter writer, Rearrange request)
+    {
+        writer.List(request.Weights, WriteWeight);
+        writer.List(request.Zones, static (ref element, label) =>
+        {
+            element.String(label.Node);
+            element.String(label.Zone);
+        });
+        writer.UInt8((byte)((request.Regroups ? RegroupsFlag : 0) | (request.PreferredZones is null ? 0 : PrefersFlag)));
+        writer.List(request.PreferredZones ?? [], WriteName);
+    }
+
+    private static Rearrange ReadRearrange(ref WireReader reader)
+    {
+        var weights = ReadWeights(ref reader);
+        var zones = reader.ReadList(static (ref element) => (element.ReadString(), element.ReadString()), Limits.MaxNodes);
+        var flags = reader.ReadFlags(RegroupsFlag | PrefersFlag);
+        var preferred = ReadNames(ref reader);
+        return new Rearrange
+        {
+            Weights = weights,
+            Zones = zones,
+            Regroups = (flags & RegroupsFlag) != 0,
+            PreferredZones = (flags & PrefersFlag) != 0 ? preferred : null,
+        };
     }
 }
 

@@ -10,6 +10,8 @@ public enum OperationKind : byte
     Join = 1,
     Leave = 2,
     Replace = 3,
+
+    /// <summary>Replicas are spread again. If the operation names a node, that node takes its share back after a repair.</summary>
     Rebalance = 4,
 
     /// <summary>The cluster moves the replicas of a dead member to others.</summary>
@@ -32,7 +34,8 @@ public enum OperationResult : byte
 /// <remarks>
 /// <code>
 /// u64 id, u8 kind, u8 result, u64 started ms, u64 ended ms, u16 node, string name, u16 successor, string name, u32 replicas, u64 bytes,
-/// only if weights have changed: list of members, each: u16 node, u32 weight before
+/// only if weights have changed: list of members, each: u16 node, u32 weight before,
+/// only while a change of zones or teams is open: that list, even if it is empty, and <see cref="Arrangement"/>
 /// </code>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -73,6 +76,12 @@ public sealed record ClusterOperation
     /// <summary>The members whose weights a rebalance has changed, with the weights that they get back if it is cancelled.</summary>
     public IReadOnlyList<NodeWeight> WeightsBefore { get; init; } = [];
 
+    /// <summary>What a cancellation restores. Null if the operation changes no zone and no team, or has ended.</summary>
+    internal Arrangement? Before { get; init; }
+
+    /// <summary>Whether an absent member takes its share back.</summary>
+    internal bool IsReturn => Kind == OperationKind.Rebalance && Node != 0;
+
     public bool IsOpen => Result == OperationResult.Open;
 
     /// <summary>A description for display: "n4 joins".</summary>
@@ -83,6 +92,7 @@ public sealed record ClusterOperation
         OperationKind.Replace when Name == SuccessorName => $"{Name} rejoins with an empty store",
         OperationKind.Replace => $"{SuccessorName} replaces {Name}",
         OperationKind.Retire => $"{Name} is down, so others take its data",
+        OperationKind.Rebalance when IsReturn => $"{Name} takes its share back",
         OperationKind.Rebalance => "data is rebalanced",
         _ => $"operation of kind {(byte)Kind}",
     };
@@ -114,7 +124,9 @@ public sealed record ClusterOperation
         writer.String(SuccessorName);
         writer.UInt32(Replicas);
         writer.UInt64(Bytes);
-        if (WeightsBefore.Count > 0) writer.List(WeightsBefore, static (ref WireWriter element, NodeWeight before) => before.Encode(ref element));
+        if (WeightsBefore.Count == 0 && Before is null) return;
+        writer.List(WeightsBefore, static (ref WireWriter element, NodeWeight before) => before.Encode(ref element));
+        Before?.Encode(ref writer);
     }
 
     /// <exception cref="WireException">Truncated.</exception>
@@ -133,6 +145,7 @@ public sealed record ClusterOperation
         Replicas = reader.ReadUInt32(),
         Bytes = reader.ReadUInt64(),
         WeightsBefore = reader.Remaining > 0 ? reader.ReadList(NodeWeight.Decode, Limits.MaxNodes) : [],
+        Before = reader.Remaining > 0 ? Arrangement.Decode(ref reader) : null,
     };
 }
 

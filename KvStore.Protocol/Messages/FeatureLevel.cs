@@ -21,7 +21,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings key histories, the trimming of etcd's, the owners of leases, the state of a restore, and backup tokens.</summary>
     internal const byte Retention = 3;
 
-    /// <summary>The level that brings the clock's time in key histories, and the list of clock jumps.</summary>
+    /// <summary>The level that brings preferred zones, teams, absent members, the clock's time in key histories, and clock jumps.</summary>
     internal const byte Sites = 4;
 
     /// <summary>

@@ -58,7 +58,7 @@ public enum NodeState : byte
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
-/// list of strings: the members for which a rollout waits
+/// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>, list of <see cref="RepairNote"/>
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -184,6 +184,12 @@ public sealed partial record StatusReply
     /// </summary>
     internal IReadOnlyList<string> AwaitedMembers { get; init; } = [];
 
+    /// <summary>The sizes of the partitions that it leads.</summary>
+    internal IReadOnlyList<PartitionSize> Sizes { get; init; } = [];
+
+    /// <summary>What happens next to members that are down or absent. Only the primary of partition 0 decides that.</summary>
+    internal IReadOnlyList<RepairNote> RepairNotes { get; init; } = [];
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -239,6 +245,8 @@ public sealed partial record StatusReply
         writer.Numbers(Foreign);
         Backup.Encode(ref writer);
         writer.List(AwaitedMembers, static (ref element, name) => element.String(name));
+        writer.List(Sizes, PartitionSize.Encode);
+        writer.List(RepairNotes, RepairNote.Encode);
         writer.Complete();
     }
 
@@ -294,6 +302,8 @@ public sealed partial record StatusReply
             Foreign = reader.ReadNumbers(Limits.MaxNodes),
             Backup = BackupReport.Decode(ref reader),
             AwaitedMembers = reader.ReadList(static (ref element) => element.ReadString(), Limits.MaxNodes),
+            Sizes = reader.ReadList(PartitionSize.Decode, Limits.MaxPartitions),
+            RepairNotes = reader.ReadList(RepairNote.Decode, Limits.MaxNodes),
         };
     }
 }

@@ -32,16 +32,25 @@ public enum Liveness : byte
 /// <param name="Liveness">According to the answering node.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TopologyMember(
-    ushort Node, string Name, string Address, string Zone, uint Weight, MemberState State, Liveness Liveness);
+    ushort Node, string Name, string Address, string Zone, uint Weight, MemberState State, Liveness Liveness)
+{
+    /// <summary>The members of a team replicate with each other. 0 = it has no team.</summary>
+    internal byte Team { get; init; }
+
+    /// <summary>Whether a repair has given its replicas to other nodes. It takes its share back when it has been healthy.</summary>
+    internal bool IsAbsent { get; init; }
+}
 
 /// <summary>
 /// The topology as a client needs it, with the answering node's view of the primaries. The request has an empty body.
 /// <code>
 /// u128 cluster id, u64 version, u32 P
-/// list of members, each: u16 node, u8 state, u8 liveness, u32 weight, string name, string address, string zone
+/// list of members, each: u16 node, u8 state, u8 liveness, u32 weight, string name, string address, string zone,
+///   u8 team, u8 1 = absent
 /// P times: 3 x u16 node, in preference order (0 = none)
 /// P times: u16 believed primary (0 = unknown)
 /// u8 1 = paused, list of <see cref="ClusterOperation"/>, list of <see cref="FormerMember"/>, <see cref="FeatureLevel"/>, <see cref="RestoreState"/>
+/// list of strings: the preferred zones
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -80,6 +89,9 @@ public sealed partial record TopologyReply
 
     internal RestoreState Restore { get; init; }
 
+    /// <summary>The zones that should lead, the best one first.</summary>
+    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
+
     /// <summary>The three nodes of a partition, in preference order.</summary>
     public ReadOnlySpan<ushort> ReplicasOf(int partition) => Replicas.AsSpan(partition * Limits.Replicas, Limits.Replicas);
 
@@ -106,6 +118,7 @@ public sealed partial record TopologyReply
         writer.List(Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element));
         Level.Encode(ref writer);
         Restore.Encode(ref writer);
+        writer.List(PreferredZones, static (ref element, zone) => element.String(zone));
         writer.Complete();
     }
 
@@ -134,6 +147,7 @@ public sealed partial record TopologyReply
             Former = reader.ReadList(FormerMember.Decode, ushort.MaxValue),
             Level = FeatureLevel.Decode(ref reader),
             Restore = RestoreState.Decode(ref reader),
+            PreferredZones = reader.ReadList(static (ref element) => element.ReadString(), Limits.MaxNodes),
         };
     }
 
@@ -146,6 +160,8 @@ public sealed partial record TopologyReply
         writer.String(member.Name);
         writer.String(member.Address);
         writer.String(member.Zone);
+        writer.UInt8(member.Team);
+        writer.Bool(member.IsAbsent);
     }
 
     private static TopologyMember ReadMember(ref WireReader reader)
@@ -154,7 +170,11 @@ public sealed partial record TopologyReply
         var state = (MemberState)reader.ReadUInt8();
         var liveness = (Liveness)reader.ReadUInt8();
         var weight = reader.ReadUInt32();
-        return new TopologyMember(node, reader.ReadString(), reader.ReadString(), reader.ReadString(), weight, state, liveness);
+        return new TopologyMember(node, reader.ReadString(), reader.ReadString(), reader.ReadString(), weight, state, liveness)
+        {
+            Team = reader.ReadUInt8(),
+            IsAbsent = reader.ReadBool(),
+        };
     }
 
     private static ushort[] ReadNodes(ref WireReader reader, int count)

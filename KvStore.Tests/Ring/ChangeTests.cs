@@ -149,7 +149,7 @@ public sealed class ChangeTests
         Change.Finish(ended, AllIsWell).Operations.ShouldAllBe(operation => !operation.IsOpen);
     }
 
-    /// <summary>Some of its replicas have moved to other nodes already, which keep them.</summary>
+    /// <summary>Some of its replicas have moved to other nodes already. The new node takes the rest, and then its share.</summary>
     [Test]
     public void A_node_that_leaves_is_replaced_where_it_still_is()
     {
@@ -160,10 +160,11 @@ public sealed class ChangeTests
         for (ushort i = 0; i < Partitions; i++)
         {
             var (before, now, then) = (NodesOf(four, i), NodesOf(leaving, i), NodesOf(replaced.Topology, i));
-            if (i < Partitions / 2 || !before.Contains(new NodeId(3))) then.ShouldBe(now);
+            if (i < Partitions / 2 || !before.Contains(new NodeId(3))) then.Except([new NodeId(5)]).ShouldBeSubsetOf(now);
             else then.ShouldBe([.. before.Where(node => node.Value != 3), new NodeId(5)], ignoreOrder: true);
         }
 
+        PlacementRules.Check(replaced.Topology);
         replaced.Topology.Operations.Select(operation => operation.Result).ShouldBe([OperationResult.Cancelled, OperationResult.Open]);
     }
 

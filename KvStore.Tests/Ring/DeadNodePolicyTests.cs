@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>Tests how the cluster re-replicates the data of members that stay down.</summary>
+/// <summary>Below feature level 4, a repair removes the member. <see cref="AbsenceTests"/> has the newer rules.</summary>
 public sealed class DeadNodePolicyTests
 {
     private const ulong Timeout = 1_000;
@@ -62,5 +62,6 @@ public sealed class DeadNodePolicyTests
     private static Dictionary<NodeId, ulong> Away(params ulong[] n2) => n2.ToDictionary(_ => s_n2);
 
     private static Topology Form(int members) => Topology.Form(1, 16, [.. Enumerable.Range(1, members).Select(i =>
-        new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"n{i}:7400", Incarnation = (ulong)i })]);
+        new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"n{i}:7400", Incarnation = (ulong)i })],
+        level: FeatureLevel.Of(3));
 }

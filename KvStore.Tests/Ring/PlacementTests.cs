@@ -9,10 +9,10 @@ namespace KvStore.Tests.Ring;
 
 public sealed class PlacementTests
 {
-    /// <summary>3 to 50 nodes, weights 1 to 4, no zones or 3 to 6 of them, P from 20 per node upwards.</summary>
+    /// <summary>3 to 50 nodes, weights 1 to 4, 1 to 6 zones, P from 20 per node upwards.</summary>
     private static readonly Gen<(ClusterMember[] Members, int Partitions)> AnyCluster =
         from count in Gen.Int[3, 50]
-        from zones in Gen.OneOf(Gen.Const(1), Gen.Int[3, 6])
+        from zones in Gen.OneOf(Gen.Const(1), Gen.Int[2, 6])
         from weights in Gen.OneOf(Gen.Const(1), Gen.Int[1, 4]).Array[count]
         from zoneOf in Gen.Int[0, zones - 1].Array[count]
         from doubling in Gen.Int[0, 1]
@@ -27,9 +27,9 @@ public sealed class PlacementTests
         {
             var partitions = Clusters.EnoughPartitions(nodes + 1);
             var before = Placement.Place(Clusters.Of(nodes), partitions);
-            AssertCaps(before, Clusters.Of(nodes), partitions);
+            PlacementRules.Check(before, Clusters.Of(nodes));
             var after = Placement.Place(Clusters.Of(nodes + 1), partitions, before);
-            AssertCaps(after, Clusters.Of(nodes + 1), partitions);
+            PlacementRules.Check(after, Clusters.Of(nodes + 1));
             AssertNothingMovedNeedlessly(before, after, Clusters.Of(nodes + 1), partitions);
             (after.MovesFrom(before) * (nodes + 1)).ShouldBeLessThanOrEqualTo((int)(1.4 * 3 * partitions), $"{nodes} nodes");
         }
@@ -42,7 +42,7 @@ public sealed class PlacementTests
         for (var nodes = 4; nodes <= 50; nodes++)
         {
             var grown = Placement.Place(Clusters.Of(nodes), 1024, placement);
-            AssertCaps(grown, Clusters.Of(nodes), 1024);
+            PlacementRules.Check(grown, Clusters.Of(nodes));
             AssertNothingMovedNeedlessly(placement, grown, Clusters.Of(nodes), 1024);
             (grown.MovesFrom(placement) * nodes).ShouldBeLessThanOrEqualTo((int)(1.4 * 3 * 1024), $"{nodes} nodes");
             placement = grown;
@@ -54,8 +54,7 @@ public sealed class PlacementTests
         cluster =>
         {
             var placement = Placement.Place(cluster.Members, cluster.Partitions);
-            AssertCaps(placement, cluster.Members, cluster.Partitions);
-            AssertDistinct(placement, cluster.Members);
+            PlacementRules.Check(placement, cluster.Members);
         },
         iter: 60, print: Print);
 
@@ -81,7 +80,7 @@ public sealed class PlacementTests
             var placement = Placement.Place(after, cluster.Partitions, before);
             placement.ReplicasOn(leaver.Id).ShouldBe(0);
             ClusterMember[] rest = [.. after.Where(m => m.TakesReplicas)];
-            AssertCaps(placement, rest, cluster.Partitions);
+            PlacementRules.Check(placement, rest);
             if (IsEqualWeight(cluster.Members)) placement.MovesFrom(before).ShouldBe(before.ReplicasOn(leaver.Id));
             AssertSame(Placement.Place(rest, cluster.Partitions, before), placement);
         },
@@ -94,8 +93,7 @@ public sealed class PlacementTests
         ClusterMember[] three = [.. two, Clusters.Member(7, "c"), Clusters.Member(8, "c")];
         var before = Placement.Place(two, 256);
         var after = Placement.Place(three, 256, before);
-        AssertDistinct(after, three);
-        AssertCaps(after, three, 256);
+        PlacementRules.Check(after, three);
         (after.ReplicasOn(new NodeId(7)) + after.ReplicasOn(new NodeId(8))).ShouldBe(256);
     }
 
@@ -114,8 +112,7 @@ public sealed class PlacementTests
                 else if (random.Chance(1, 3)) members[at] = members[at] with { Weight = random.Next(1, 5) };
                 else members.Add(Clusters.Member(next++, $"z{random.Next(4)}", random.Next(1, 4)));
                 placement = Placement.Place(members, 256, placement);
-                AssertCaps(placement, members, 256);
-                AssertDistinct(placement, members);
+                PlacementRules.Check(placement, members);
             }
         },
         iter: 25);
@@ -162,56 +159,8 @@ public sealed class PlacementTests
     public void The_largest_cluster_is_placed_within_the_caps()
     {
         var placement = Placement.Place(Clusters.Of(99), 4096);
-        AssertCaps(placement, Clusters.Of(99), 4096);
-        AssertCaps(Placement.Place(Clusters.Of(100), 4096, placement), Clusters.Of(100), 4096);
-    }
-
-    private static void AssertCaps(Placement placement, ClusterMember[] members, int partitions) => AssertCaps(placement, members.ToList(), partitions);
-
-    private static void AssertCaps(Placement placement, List<ClusterMember> members, int partitions)
-    {
-        var shares = ExpectedShares(members, partitions);
-        var total = 0;
-        foreach (var member in members)
-        {
-            var share = shares[member.Id];
-            var replicas = placement.ReplicasOn(member.Id);
-            total += replicas;
-            replicas.ShouldBeInRange((int)Math.Floor(0.90m * share), (int)Math.Ceiling(1.10m * share), $"replicas on {member.Id}");
-            placement.PrimariesOn(member.Id).ShouldBeInRange(
-                (int)Math.Floor(0.85m * share / 3), (int)Math.Ceiling(Math.Round(1.15m * share / 3, 9)), $"primaries on {member.Id}");
-        }
-
-        total.ShouldBe(3 * partitions);
-    }
-
-    /// <summary>The mean times the weight, by water-filling: written otherwise than the code under test.</summary>
-    private static Dictionary<NodeId, decimal> ExpectedShares(List<ClusterMember> members, int partitions)
-    {
-        var byGroup = members.GroupBy(m => NoZones(members) ? m.Id.ToString() : m.Zone).OrderByDescending(g => g.Sum(m => m.Weight)).ToList();
-        var shares = new Dictionary<NodeId, decimal>();
-        decimal replicas = 3 * partitions;
-        decimal weight = members.Sum(m => m.Weight);
-        foreach (var group in byGroup) // heaviest first: once one is not full, none after it is
-        {
-            decimal own = group.Sum(m => m.Weight);
-            var wanted = Math.Min(partitions, replicas * own / weight);
-            foreach (var member in group) shares[member.Id] = Math.Round(wanted * member.Weight / own, 9);
-            replicas -= wanted;
-            weight -= own;
-        }
-
-        return shares;
-    }
-
-    private static void AssertDistinct(Placement placement, IReadOnlyList<ClusterMember> members)
-    {
-        foreach (var partition in Partitions(placement.PartitionCount))
-        {
-            var three = placement.NodesOf(partition).ToArray();
-            three.Distinct().Count().ShouldBe(3);
-            if (!NoZones(members)) three.Select(n => members.Single(m => m.Id == n).Zone).Distinct().Count().ShouldBe(3, $"zones of {partition}");
-        }
+        PlacementRules.Check(placement, Clusters.Of(99));
+        PlacementRules.Check(Placement.Place(Clusters.Of(100), 4096, placement), Clusters.Of(100));
     }
 
     /// <summary>Every replica that moved left a node above its new cap or was needed to bring the new node to its minimum share.</summary>
@@ -229,7 +178,7 @@ public sealed class PlacementTests
         foreach (var partition in Partitions(b.PartitionCount)) a.NodesOf(partition).ToArray().ShouldBe(b.NodesOf(partition).ToArray());
     }
 
-    private static bool NoZones(IReadOnlyList<ClusterMember> members) => members.Select(m => m.Zone).Distinct().Count() < 3;
+    private static bool NoZones(IReadOnlyList<ClusterMember> members) => members.Select(m => m.Zone).Distinct().Count() == 1;
 
     private static bool IsEqualWeight(ClusterMember[] members) => members.Select(m => m.Weight).Distinct().Count() == 1;
 

@@ -15,7 +15,7 @@ internal sealed class AbsentNodeTests
     private const int TimeoutMs = 5_000;
 
     [Test]
-    public void A_node_that_stays_away_is_removed_when_others_have_its_data([Range(1, 3)] int seed)
+    public void Below_level_4_a_node_that_stays_away_is_removed_when_others_have_its_data([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         for (var i = 0; i < 30; i++) cluster.Await(cluster.Put(1, $"k{i}", $"{i}")).Type.ShouldBe(FrameType.WriteReply);
@@ -31,7 +31,7 @@ internal sealed class AbsentNodeTests
     }
 
     [Test]
-    public void A_node_that_returns_in_time_keeps_its_replicas([Range(1, 3)] int seed)
+    public void Below_level_4_a_node_that_returns_in_time_keeps_its_replicas([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         cluster.Crash(4);
@@ -69,7 +69,8 @@ internal sealed class AbsentNodeTests
 
     private static SimCluster Started(int seed)
     {
-        var cluster = new SimCluster((ulong)seed, nodes: 4, partitions: 16, SimCluster.SmallOptions with { DeadNodeTimeoutMs = TimeoutMs });
+        var options = SimCluster.SmallOptions with { DeadNodeTimeoutMs = 1_000, RemovalTimeoutMs = TimeoutMs, FeatureLevel = 3 };
+        var cluster = new SimCluster((ulong)seed, nodes: 4, partitions: 16, options);
         cluster.World.RunUntil(() => cluster.Running.All(node => node.HasCaughtUp) && cluster.EveryPartitionIsLed(), 20 * Second).ShouldBeTrue(cluster.Told);
         return cluster;
     }

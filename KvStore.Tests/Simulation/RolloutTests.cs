@@ -1,4 +1,5 @@
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -18,7 +19,7 @@ internal sealed class RolloutTests
         for (var node = 1; node <= (othersLearnLate ? 1 : 5); node++) cluster[node].AwaitRestart(true);
         AwaitTurnOf(1, cluster);
         cluster.Kill(1);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Members.Length == 4), 120 * Second)
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Operations is [{ IsOpen: false }]), 120 * Second)
             .ShouldBeTrue(cluster.Told);
         if (othersLearnLate)
         {
@@ -28,6 +29,9 @@ internal sealed class RolloutTests
         }
 
         foreach (var node in cluster.Running) node.AwaitRestart(true);
+        cluster.World.RunUntil(() => HasTurn(2, cluster), 70 * Second).ShouldBeFalse();
+        UpgradeNews.Of(cluster[2].Health!).ShouldContain("'sudo kvctl cluster leave sim1'");
+        cluster.Await(cluster.SendChange(2, new ChangeRequest.Leave("sim1"))).Error.ShouldBeNull();
         cluster.World.RunUntil(() => HasTurn(2, cluster), 70 * Second).ShouldBeFalse();
         cluster[2].Health!.Level.ShouldBe(HealthLevel.Healthy);
         UpgradeNews.Of(cluster[2].Health!).ShouldContain("sim1 has not come back");

@@ -108,4 +108,8 @@ public sealed record PendingCluster
 /// <param name="Size">The cluster starts when this many nodes are present, including the bootstrapping node.</param>
 /// <param name="IsSecured">Whether connections are encrypted, and clients need tokens.</param>
 /// <param name="Secret">The cluster's secret, from which its key is derived, and which signs the invitations.</param>
-public sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret);
+public sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret)
+{
+    /// <summary>Only a static bootstrap has these. It reads them from the configuration at each start, so they are not stored.</summary>
+    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
+}

@@ -74,7 +74,8 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
         var successors = Successors(newest, NeededQuarantined(survivors, keepers, [.. groups[0], .. alone]), lost, draw);
         var members = newest.Members.Where(member => successors.ContainsKey(member.Id) || !lost.Contains(member.Name))
             .Select(member => member.State == MemberState.Leaving ? member with { State = MemberState.Active } : member)
-            .Select(member => successors.GetValueOrDefault(member.Id, member)).ToImmutableArray();
+            .Select(member => successors.GetValueOrDefault(member.Id, member))
+            .Select(member => member with { Absence = member.Absence.Ended(nowMs) }).ToImmutableArray();
         NodeId Now(NodeId node) => successors.TryGetValue(node, out var next) ? next.Id : members.Any(member => member.Id == node) ? node : default;
         ImmutableArray<RecoveredReplica> partitions = [.. forceRecovered.Select(partition => partition with { Node = Now(partition.Node) })];
         var kept = partitions.ToDictionary(partition => partition.Partition, partition => partition.Node);
@@ -84,12 +85,12 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
             return kept.TryGetValue(partition, out var keeper) ? [keeper, .. now.Where(node => node != keeper).Take(now.Length - 1)] : now;
         });
         var operations = newest.Operations
-            .Select(operation => operation.IsOpen ? operation with { Result = OperationResult.Cancelled, EndedMs = nowMs } : operation);
+            .Select(operation => operation.IsOpen ? operation with { Result = OperationResult.Cancelled, EndedMs = nowMs, Before = null } : operation);
 
         // Quarantined nodes will hand over their fast writes in a moment, and a lost node may still turn up.
         var former = newest.Former.AddRange(newest.MembersNotIn(members).Select(member => new FormerMember(member.Id.Value, member.Name, nowMs)));
         return new ForcedRecoveryPlan(
-            newest.Next(members, Placement.Place(members, newest.PartitionCount, held), [.. operations], skippedVersions: SkippedVersions, former: former),
+            newest.Next(members, Transition.Placed(newest, members, held), [.. operations], skippedVersions: SkippedVersions, former: former),
             partitions, alone);
     }
 

@@ -82,6 +82,9 @@ internal sealed class NodeContext
     /// <summary>Nanoseconds since boot.</summary>
     public long NowNs => Clock.BootTimeNs;
 
+    /// <summary>How long the cluster waits for a member that is down. 0 = for ever.</summary>
+    internal long DeadNodeTimeoutMs => (DeadNodePolicy.KeepsMembers(Topology) ? null : Options.RemovalTimeoutMs) ?? Options.DeadNodeTimeoutMs;
+
     /// <summary>The cluster's time, in milliseconds since the Unix epoch: what this node would give an entry now.</summary>
     public ulong TimeMs => Math.Max(Hlc.Latest >> 16, (ulong)Math.Max(Clock.WallMs, 0));
 

@@ -60,7 +60,10 @@ public sealed record NodeOptions
     public long ScrubRate { get; init; } = 16L << 20;
 
     /// <summary>A member's replicas move to other nodes when no node has had contact with it for this long. 0 = never.</summary>
-    public long DeadNodeTimeoutMs { get; init; } = 30 * 60_000;
+    public long DeadNodeTimeoutMs { get; init; } = 5 * 60_000;
+
+    /// <summary>Replaces <see cref="DeadNodeTimeoutMs"/> below feature level 4, where a repair removes the member. Null = the same.</summary>
+    internal long? RemovalTimeoutMs { get; init; }
 
     /// <summary>
     /// How often the GC horizon advances if a record was deleted or may expire. Compaction then drops tombstones and expired records below it.

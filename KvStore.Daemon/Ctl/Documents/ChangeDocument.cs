@@ -21,6 +21,7 @@ internal static class ChangeDocument
         .Wide("bytes", reply.Bytes)
         .Number("seconds", reply.Seconds)
         .Optional("given_up", reply.GivenUp)
+        .Texts("warnings", reply.Warnings)
         .Wide("topology_version", reply.Version);
 
     public static string Text(ChangeReply reply, bool isPlan)
@@ -43,6 +44,7 @@ internal static class ChangeDocument
 
         foreach (var ended in reply.Ended) text.Append($"This {(isPlan ? "would end" : "ends")} op {ended.Id} ({ended.Title}).\n");
         if (reply.GivenUp.Length > 0) text.Append(HumanText.Wrap($"{reply.GivenUp}."));
+        foreach (var warning in reply.Warnings) text.Append(HumanText.Wrap(warning));
         return text.ToString();
     }
 
@@ -62,6 +64,7 @@ internal static class ChangeDocument
             new("bytes", Shape.Wide, "estimated size of the replicas to move"),
             new("seconds", Shape.Integer, "minimum duration of the moves, given the nodes' 'move_rate'"),
             new("given_up", Shape.Text.OrNull(), "what is lost by proceeding without an unreachable node; null if nothing is"),
+            new("warnings", Shape.List(Shape.Text), "what may delay the change, or make the cluster less safe"),
             new("topology_version", Shape.Wide, "version of the topology"),
         ],
         new Field("changed", Shape.Flag, "only from 'token revoke': false if --if-present found no such token"));

@@ -147,7 +147,9 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         // The cluster appends the id if the name is taken.
         if (member.Name != name && member.Name != $"{name}-{member.Id.Value}")
             yield return $"node.name is '{name}', but the cluster calls this node '{member.Name}'";
-        if (member.Zone != zone) yield return $"node.zone is '{zone}', but for the cluster this node is in the zone '{member.Zone}'";
+        if (zone.Length > 0 && member.Zone != zone)
+            yield return $"node.zone is '{zone}', but for the cluster this node is in the zone '{member.Zone}'. "
+                + $"To change that: 'sudo kvctl cluster rebalance --zone {member.Name}={zone}'";
     }
 
     /// <summary>Returns the address by which the other nodes will know this one.</summary>
@@ -192,7 +194,7 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         if (!Invitation.IsGenuine(proof, cluster.MemberSecrets)) throw AlreadyMember(cluster);
         if (lifecycle is { State: LifecycleState.Superseded or LifecycleState.Diverged, OwnQuarantineReason: var reason })
             throw new KvException(KvError.AlreadyInitialized, $"this node still has its data, and is quarantined: {reason}");
-        if (cluster.Topology.Find(Invitation.ReplacedIn(proof.Span)) is not { TakesReplicas: true } replaced) return;
+        if (cluster.Topology.Find(Invitation.ReplacedIn(proof.Span)) is not { IsLeaving: false } replaced) return;
         if (replaced.Id != lifecycle.Self)
             throw new KvException(KvError.AlreadyInitialized, $"this node is a member already, so it cannot take the place of {replaced.Name}");
         throw new KvException(KvError.AlreadyInitialized, "this node still has its data")

@@ -2,6 +2,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Membership.Joining;
 
@@ -34,7 +35,7 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
             {
                 Size = plan.Size,
                 Arrived = [.. _there.Select(one => new WaitingNode(one.Arrival.Incarnation, one.Arrival.Name, one.Arrival.Address))],
-                BlockedReason = Chosen.FirstOrDefault(one => one.BlockedReason.Length > 0)?.BlockedReason ?? "",
+                BlockedReason = Chosen.FirstOrDefault(one => one.BlockedReason.Length > 0)?.BlockedReason ?? ZoneFault() ?? "",
             };
         }
     }
@@ -51,11 +52,18 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
         {
             // The nodes get their numbers in the order of cluster.members, or else in that of their arrival.
             var members = Chosen.OrderBy(one => one.Members.ToList().IndexOf(one.Address)).ToArray();
-            if (members.Length < plan.Size) return null;
+            if (members.Length < plan.Size || ZoneFault() is not null) return null;
             if (!Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
-            return new ClusterFile(Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), plan.IsSecured), plan.Secret);
+            var layout = Layout.None with { PreferredZones = [.. plan.PreferredZones] };
+            var topology = Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), layout, plan.IsSecured, FeatureLevel.Newest);
+            return new ClusterFile(topology, plan.Secret);
         }
     }
+
+    /// <summary>Says why the nodes do not fit the preferred zones. Null if they do, or if some are still missing.</summary>
+    private string? ZoneFault() => _there.Count >= plan.Size && LayoutChange.FaultOf(plan.PreferredZones, MembersOf([.. Chosen])) is { } fault
+        ? $"{fault}. Correct cluster.prefer_zone or node.zone, and restart kvd there"
+        : null;
 
     /// <summary>Hosts may have the same name. Then the later ones get their number, too.</summary>
     private static ClusterMember[] MembersOf(JoinApplication[] all)

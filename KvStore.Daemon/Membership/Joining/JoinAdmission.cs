@@ -147,7 +147,10 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
             client.ApplyAsync(member.Address, hello, relayed, client.Timeouts.Scale(s_relayTimeout), lifecycle.Cluster!.Credentials, CancellationToken.None)));
         if (Array.Find(answers, other => other.BlockedReason.Length > 0) is { } blocked) return answer with { BlockedReason = blocked.BlockedReason };
 
-        var joining = new NewMember(predecessor?.Name ?? application.Name, application.Address, application.Incarnation) { Zone = application.Zone };
+        var joining = new NewMember(predecessor?.Name ?? application.Name, application.Address, application.Incarnation)
+        {
+            Zone = predecessor is { IsVacant: false } ? predecessor.Zone : application.Zone,
+        };
         var replaced = predecessor?.Id ?? Invitation.ReplacedIn(application.Proof.Span);
         ChangeRequest change = replaced.IsNone ? new ChangeRequest.Join(joining)
             : topology.Find(replaced) is { } old ? new ChangeRequest.Replace(old.Name, joining)

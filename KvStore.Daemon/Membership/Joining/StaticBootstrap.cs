@@ -61,7 +61,10 @@ internal sealed class StaticBootstrap
         _members = wanted.Members;
         var size = wanted.Members.Count;
         var partitions = wanted.Partitions == 0 ? Topology.PartitionsFor(size) : wanted.Partitions;
-        _plan = new BootstrapPlan(platform.NewClusterId(), partitions, size, IsSecured: true, platform.ReadSecret(wanted.SecretPath));
+        _plan = new BootstrapPlan(platform.NewClusterId(), partitions, size, IsSecured: true, platform.ReadSecret(wanted.SecretPath))
+        {
+            PreferredZones = wanted.PreferredZones,
+        };
         _key = TlsKey.Of(_plan.Secret.Span);
     }
 

@@ -21,7 +21,8 @@ public sealed class BashCompletionTests
         + "edit history rollback conflicts exec watch lock register run-once cluster op node repair gc "
         + "snapshot token explain top du leases doctor check bench help version schema completion")]
     [TestCase("cl", "cluster")]
-    [TestCase("cluster ", "init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret")]
+    [TestCase("cluster ",
+        "init join invite replace leave rebalance repair recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret")]
     [TestCase("cluster status --w", "--watch --wait")]
     [TestCase("--json get --q", "--quorum")]
     [TestCase("get --consistency ", "fast strong")]

@@ -46,7 +46,7 @@ internal static class MessageTargets
         ["TopologyChanged"] = [$"{nameof(TopologyChanged)}.{nameof(TopologyChanged.Decode)}"],
         ["StatusReply"] =
             ["StatusReply.Decode", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode", "UsageReport.Decode",
-                "BackupReport.Decode"],
+                "BackupReport.Decode", "PartitionSize.Decode", "RepairNote.Decode"],
         ["Explain"] = [$"{nameof(ExplainRequest)}.{nameof(ExplainRequest.Decode)}"],
         ["Drain"] = [$"{nameof(DrainRequest)}.{nameof(DrainRequest.Decode)}"],
         ["DrainReply"] = [$"{nameof(DrainReply)}.{nameof(DrainReply.Decode)}"],
@@ -62,7 +62,7 @@ internal static class MessageTargets
         ["Recover"] = [$"{nameof(RecoverRequest)}.{nameof(RecoverRequest.Decode)}"],
         ["RecoverReply"] = [$"{nameof(RecoverReply)}.{nameof(RecoverReply.Decode)}"],
         ["ChangeTopology"] = [$"{nameof(ChangeRequest)}.{nameof(ChangeRequest.Decode)}", "NewMember.Decode", "AccessToken.Decode", "ClockJump.Decode"],
-        ["ChangeTopologyReply"] = [$"{nameof(ChangeReply)}.{nameof(ChangeReply.Decode)}", "ClusterOperation.Decode", "NodeWeight.Decode"],
+        ["ChangeTopologyReply"] = [$"{nameof(ChangeReply)}.{nameof(ChangeReply.Decode)}", "ClusterOperation.Decode", "NodeWeight.Decode", "Arrangement.Decode"],
         ["ExplainReply"] = [$"{nameof(ExplainReply)}.{nameof(ExplainReply.Decode)}", "ExplainReplica.Read"],
     };
 

@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster repair'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -64,7 +64,9 @@ _kvctl() {
         --size) return ;;
         --partitions) return ;;
         --address) return ;;
+        --zone) return ;;
         --weight) return ;;
+        --prefer-zone) return ;;
         --lost) _kvctl_offer nodes; return ;;
         --partition) return ;;
         --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
@@ -117,13 +119,14 @@ _kvctl() {
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster') words='init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster') words='init join invite replace leave rebalance repair recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster init') words='--size --partitions --address --secured --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster join') words='--address --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster invite') words='--plan --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster replace') asks=nodes words='--plan --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster invite') words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster replace') asks=nodes words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster leave') asks=nodes words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster rebalance') words='--plan --detach --weight --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster rebalance') words='--plan --detach --weight --zone --prefer-zone --no-prefer-zone --regroup --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster repair') words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster recover') words='--lost --plan --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster acknowledge') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster rotate-key') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

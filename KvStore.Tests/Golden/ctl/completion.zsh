@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster repair'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -56,7 +56,9 @@ _kvctl() {
         --size) return ;;
         --partitions) return ;;
         --address) return ;;
+        --zone) return ;;
         --weight) return ;;
+        --prefer-zone) return ;;
         --lost) compadd -- ${(f)"$(_kvctl_ask nodes "$PREFIX")"}; return ;;
         --partition) return ;;
         --role) compadd -- backup monitor read write; return ;;
@@ -530,6 +532,7 @@ _kvctl() {
             'replace:print an invitation for a replacement node'
             'leave:move a node'\''s replicas away and remove the node'
             'rebalance:redistribute replicas across the nodes'
+            'repair:rebuild the replicas of all nodes that are down'
             'recover:force recovery after a permanent loss of quorum'
             'acknowledge:clear the rollback alarm'
             'rotate-key:rotate the cluster'\''s TLS key'
@@ -575,6 +578,7 @@ _kvctl() {
             ) ;;
         'cluster invite') offers=(
             '--plan:dry run\: show how much data would move, and change nothing'
+            '--zone:with --plan\: the node.zone that the new node will have'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -585,6 +589,7 @@ _kvctl() {
             ) ;;
         'cluster replace') asks=nodes offers=(
             '--plan:dry run\: show how much data would move, and change nothing'
+            '--zone:with --plan\: the node.zone that the new node will have'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -608,6 +613,21 @@ _kvctl() {
             '--plan:dry run\: show how much data would move, and change nothing'
             '--detach:return at once, without waiting for the operation to finish'
             '--weight:set a node'\''s relative share of the data, from 1 to 64 (default 1); may be repeated'
+            '--zone:set a node'\''s zone, or remove it with NODE=; may be repeated'
+            '--prefer-zone:keep the primaries in the first of these zones that is healthy'
+            '--no-prefer-zone:spread the primaries over all zones again'
+            '--regroup:form teams of three nodes that share their partitions'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'cluster repair') offers=(
+            '--plan:dry run\: show how much data would move, and change nothing'
+            '--detach:return at once, without waiting for the operation to finish'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'

@@ -180,13 +180,18 @@ internal static class RandomMessages
             Version = U64(r),
             PartitionCount = partitions,
             Members = RandomList(
-                r, 5, m => new TopologyMember(U16(m), Text(m), Text(m), Text(m), (uint)m.Next(), (MemberState)m.Next(1, 4), (Liveness)m.Next(3))),
+                r, 5, m => new TopologyMember(U16(m), Text(m), Text(m), Text(m), (uint)m.Next(), (MemberState)m.Next(1, 4), (Liveness)m.Next(3))
+                {
+                    Team = (byte)m.Next(),
+                    IsAbsent = m.Next(2) == 0,
+                }),
             Replicas = [.. Enumerable.Range(0, partitions * 3).Select(_ => U16(r))],
             Leaders = [.. Enumerable.Range(0, partitions).Select(_ => U16(r))],
             IsPaused = r.Next(2) == 0,
             Operations = RandomList(r, 3, RandomOperation),
             Former = RandomList(r, 3, m => new FormerMember(U16(m), Text(m), U64(m))),
             Restore = new RestoreState(U64(r), r.Next(2) == 0),
+            PreferredZones = RandomList(r, 3, Text),
         };
     }
 
@@ -349,13 +354,14 @@ internal static class RandomMessages
         Replicas = (uint)r.Next(),
         Bytes = U64(r),
         WeightsBefore = RandomList(r, 3, m => new NodeWeight(U16(m), (uint)m.Next())),
+        Before = r.Next(2) == 0 ? null : new Arrangement(RandomList(r, 3, m => (U16(m), (byte)m.Next(), Text(m))), RandomList(r, 3, Text), Blob(r, 16)),
     };
 
     private static NewMember RandomNewMember(Random r) => new(Text(r), Text(r), U64(r)) { Zone = Text(r), Weight = (uint)r.Next() };
 
     private static ChangeRequest RandomChange(Random r)
     {
-        ChangeRequest change = r.Next(17) switch
+        ChangeRequest change = r.Next(20) switch
         {
             0 => new ChangeRequest.Join(RandomNewMember(r)),
             1 => new ChangeRequest.Leave(Text(r)),
@@ -373,6 +379,15 @@ internal static class RandomMessages
             13 => new ChangeRequest.FinalizeUpgrade(),
             14 => new ChangeRequest.CountTrial(),
             15 => new ChangeRequest.ReportJump(new ClockJump(r.Next(), r.Next(), U16(r)) { IsInferred = r.Next(2) == 0 }),
+            16 => new ChangeRequest.Repair(RandomList(r, 3, Text)),
+            17 => new ChangeRequest.Return(RandomList(r, 3, Text)),
+            18 => new ChangeRequest.Rearrange
+            {
+                Weights = RandomList(r, 3, m => (Text(m), (uint)m.Next())),
+                Zones = RandomList(r, 3, m => (Text(m), Text(m))),
+                PreferredZones = r.Next(2) == 0 ? null : RandomList(r, 3, Text),
+                Regroups = r.Next(2) == 0,
+            },
             _ => new ChangeRequest.Finish(),
         };
         return change with { IsPlan = r.Next(2) == 0 };
@@ -397,6 +412,7 @@ internal static class RandomMessages
         Version = U64(r),
         Operation = r.Next(2) == 0 ? null : RandomOperation(r),
         Ended = RandomList(r, 3, RandomOperation),
+        Warnings = RandomList(r, 3, Text),
         Replicas = (uint)r.Next(),
         AllReplicas = (uint)r.Next(),
         Bytes = U64(r),

@@ -49,6 +49,8 @@ internal static class RandomStatus
         Leaders = RandomList(r, 20, U16),
         Undecided = RandomList(r, 20, U16),
         Standstill = Text(r),
+        Sizes = RandomList(r, 3, m => new PartitionSize(U16(m), U64(m))),
+        RepairNotes = RandomList(r, 3, m => new RepairNote(U16(m), Text(m))),
         FreeBytes = U64(r),
         ReserveBytes = U64(r),
         Differing = RandomList(r, 3, U16),

@@ -243,7 +243,7 @@ internal sealed class Heartbeats : IDisposable
         _context.Clock.Recompute();
         _localHealth.Examine(now);
         Volatile.Write(ref _ownSyncNs, _localHealth.Fitness.SyncNs);
-        foreach (var peer in _peers.Values) peer.SlownessMs = peer.Fitness.SlownessBeside(_localHealth.Fitness);
+        foreach (var peer in _peers.Values) peer.SlownessMs = _balancer.FitnessOf(peer).SlownessBeside(_localHealth.Fitness);
         SendToAll(now);
         _checkQuorum.Check(now);
         _leaders.Rebalance(now);

@@ -63,6 +63,9 @@ internal sealed class HealthReporter(
     /// <summary>The host sets this, so that all members learn of its restore points.</summary>
     public BackupReport Backup { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = BackupReport.None;
 
+    /// <inheritdoc cref="StatusReply.RepairNotes"/>
+    public IReadOnlyList<RepairNote> RepairNotes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = [];
+
     /// <summary>The median of the members' clocks, since the Unix epoch. Any thread.</summary>
     public long WallMs => context.Clock.WallMs;
 
@@ -128,6 +131,7 @@ internal sealed class HealthReporter(
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,
             AwaitedMembers = Volatile.Read(ref _awaitedMembers),
+            RepairNotes = RepairNotes,
             Name = self.Name,
             Address = self.Address,
             Zone = self.Zone,
@@ -188,7 +192,7 @@ internal sealed class HealthReporter(
 
     /// <summary>Whether a silent peer that leaves is removed as soon as its replicas have moved. <see cref="Change.Finish"/> asks the same.</summary>
     private bool IsGivenUp(PeerState peer) => !peer.Alive
-        && context.Topology.Find(peer.Id) is { TakesReplicas: false }
+        && context.Topology.Find(peer.Id) is { IsLeaving: true }
         && context.Topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(peer.Id.Value)) is { } open
         && WithSilences(new ClusterView { NowMs = (ulong)context.Clock.WallMs, Down = [peer.Id] }).IsGone(peer.Id, open.StartedMs);
 
@@ -201,7 +205,7 @@ internal sealed class HealthReporter(
                 ? 0
                 : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastContactNs > 0 ? peer.LastContactNs : peer.DownSinceNs)) / 1_000_000),
         TombstoneMs = (ulong)context.Options.TombstoneMs,
-        TimeoutMs = context.Options.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
+        TimeoutMs = context.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
     };
 
     /// <summary>
@@ -210,10 +214,15 @@ internal sealed class HealthReporter(
     /// </summary>
     private void SetProbes(long nowNs)
     {
-        var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive) && heartbeats.Peers.Any(peer => !peer.Alive);
+        var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive)
+            && heartbeats.Peers.Any(peer => !peer.Alive && MayBeVoter(peer.Id));
         var probes = isExposed && context.SyncTimes.Read(nowNs) < CheapSyncNs && !context.Storage().LacksSpace;
         foreach (var shard in replicaMap.Shards) shard.Log.ProbesEverySecond = probes;
     }
+
+    /// <summary>An absent member votes nowhere once its repair has ended.</summary>
+    private bool MayBeVoter(NodeId node) => context.Topology.Find(node) is not { Absence.IsAbsent: true }
+        || context.Topology.Operations.Any(operation => operation.IsOpen && operation.IsAbout(node.Value));
 
     /// <summary>Whether a partition is to get a replica here, and may have fewer than three working ones until then.</summary>
     private bool IsAwaitedIn(PartitionId partition)

@@ -58,28 +58,38 @@ internal sealed class LeaderBalancer(
     }
 
     /// <summary>
-    /// Transfers leadership of a partition if another node is much fitter or reaches more of its replicas, or if the preferred node may have it back.
+    /// Transfers leadership of a partition if another node is much fitter or reaches more of its replicas, or if a preferred node may have it back. The
+    /// voters are asked in the order of preference, and the first that is ready takes over.
     /// </summary>
     /// <param name="claimedNs">Since when this node has led the partition (ns since boot).</param>
     public void Rebalance(ReplicaStatus status, long claimedNs, long now)
     {
-        foreach (var voter in status.Configuration.Voters)
+        var voters = ByPreference(status, stackalloc NodeId[status.Configuration.Voters.Length]);
+        foreach (var voter in voters)
         {
             // The peer may have halted and just transferred leadership here. So its state counts only once it has echoed this node's claim.
-            if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
+            if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
-            if (peer.Fitness.MustReplace(localHealth.Fitness) || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
+            if (FitnessOf(peer).MustReplace(localHealth.Fitness) || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
 
-            // Leadership fails back only to the most preferred node, because the others are equally good.
-            else if (_failbacksLeft > 0 && peer.Id == PreferredOf(status) && MayFailBackTo(peer, now)
+            // Leadership fails back only to the most preferred node or into a better zone, because the others are equally good.
+            else if (_failbacksLeft > 0 && (voter == voters[0] || ZoneAdvantageOf(peer) > 0) && MayFailBackTo(peer, now)
                 && !(third is { Alive: true } && !peer.SeesAlive(third.Id)))
             {
                 _failbacksLeft--;
                 _failbacks[status.Id.Value] = (peer, now);
                 Transfer(status.Id, peer.Id);
+                return;
             }
         }
     }
+
+    /// <summary>
+    /// Returns a peer's fitness for a comparison with this node. Between zones of different rank, the distance does not count, because the operator has
+    /// chosen where the clients are.
+    /// </summary>
+    public LeaderFitness FitnessOf(PeerState peer) =>
+        ZoneAdvantageOf(peer) == 0 ? peer.Fitness : peer.Fitness with { RoundTripNs = localHealth.Fitness.RoundTripNs };
 
     /// <summary>
     /// The local disk hangs, so any replica with a working disk is a better leader, even a drained one or, failing that, a slow one. Withdrawing the claim is
@@ -112,7 +122,7 @@ internal sealed class LeaderBalancer(
     {
         ref var failback = ref _failbacks[status.Id.Value];
         if (failback.To is not { } preferred || now - failback.AtNs < TransferTimeoutNs) return;
-        if (status.Read().Leader != preferred.Id) preferred.FailbackBackoff.OnLost(now);
+        if (!IsKept(status, preferred.Id)) preferred.FailbackBackoff.OnLost(now);
         else if (now - failback.AtNs < KeptNs) return;
         else preferred.FailbackBackoff.OnKept();
         failback = default;
@@ -123,7 +133,7 @@ internal sealed class LeaderBalancer(
     /// the middle takes over from both ends of a cut link, and keeps leadership until the link works again.
     /// </summary>
     private bool ReachesMore(PeerState peer, PeerState? third, long now) =>
-        third is { Alive: false } && now - third.DownSinceNs > LinkDownNs && peer.SeesAlive(third.Id) && peer.Fitness.MayReplace(localHealth.Fitness);
+        third is { Alive: false } && now - third.DownSinceNs > LinkDownNs && peer.SeesAlive(third.Id) && FitnessOf(peer).MayReplace(localHealth.Fitness);
 
     private bool TryTransfer(ReplicaStatus status, NodeCondition avoiding)
     {
@@ -147,24 +157,34 @@ internal sealed class LeaderBalancer(
         return null;
     }
 
-    /// <summary>Returns the voter that should lead when all are healthy.</summary>
-    private NodeId PreferredOf(ReplicaStatus status)
+    /// <summary>Fills a span with the voters. The first should lead when all are healthy.</summary>
+    private Span<NodeId> ByPreference(ReplicaStatus status, Span<NodeId> nodes)
     {
-        var preferred = default(NodeId);
-        foreach (var voter in status.Configuration.Voters)
-            if (preferred.IsNone || RankOf(status.Id, voter.Node) < RankOf(status.Id, preferred)) preferred = voter.Node;
-        return preferred;
+        var voters = status.Configuration.Voters;
+        nodes = nodes[..Math.Min(nodes.Length, voters.Length)];
+        Span<long> ranks = stackalloc long[nodes.Length];
+        for (var i = 0; i < nodes.Length; i++) (nodes[i], ranks[i]) = (voters[i].Node, RankOf(status.Id, voters[i].Node));
+        ranks.Sort(nodes);
+        return nodes;
     }
 
-    /// <summary>Returns a node's position in the preference list. Nodes that must give up their replica come last, ordered by id.</summary>
-    private int RankOf(PartitionId partition, NodeId node)
+    /// <summary>Better zones come first. Within them, the preference list decides, and nodes that must give up their replica come last.</summary>
+    private long RankOf(PartitionId partition, NodeId node)
     {
-        var wanted = context.Topology.ReplicasOf(partition);
-        return wanted.IndexOf(node) is >= 0 and var rank ? rank : wanted.Length + node.Value;
+        var topology = context.Topology;
+        var wanted = topology.ReplicasOf(partition);
+        return ((long)topology.ZoneRankOf(node) << 32) + (wanted.IndexOf(node) is >= 0 and var rank ? rank : wanted.Length + node.Value);
     }
+
+    /// <summary>Positive if the peer is in a better zone than this node, and negative if it is in a worse one.</summary>
+    private int ZoneAdvantageOf(PeerState peer) => context.Topology.ZoneRankOf(context.Self) - context.Topology.ZoneRankOf(peer.Id);
+
+    /// <summary>A node that passes leadership on to a more preferred one has not lost it.</summary>
+    private bool IsKept(ReplicaStatus status, NodeId node) =>
+        status.Read().Leader is { IsNone: false } leader && RankOf(status.Id, leader) <= RankOf(status.Id, node);
 
     private bool MayFailBackTo(PeerState peer, long now) =>
-        now - peer.HealthySinceNs >= HealthyBeforeFailbackNs && peer.FailbackBackoff.IsOver(now) && peer.Fitness.MayReplace(localHealth.Fitness)
+        now - peer.HealthySinceNs >= HealthyBeforeFailbackNs && peer.FailbackBackoff.IsOver(now) && FitnessOf(peer).MayReplace(localHealth.Fitness)
         && replicaMap.LagOf(peer.Id).Entries <= LeaderTransfer.MaxLag;
 
     private void Transfer(PartitionId partition, NodeId to) =>

@@ -57,7 +57,8 @@ internal abstract record MoveStep
 
     /// <summary>
     /// Promotes a learner and removes one unwanted voter, preferably a dead one. A live voter is removed only while all others are up and have all data.
-    /// Otherwise, if the new voter failed during joint consensus, no majority could commit, although two of the old voters could.
+    /// Otherwise, if the new voter failed during joint consensus, no majority could commit, although two of the old voters could. Among live voters, one
+    /// in the learner's zone goes first, so that no zone ever has more voters than before or after the move.
     /// </summary>
     private static MoveStep Replace(RaftConfiguration group, Member learner, IReadOnlyList<NodeId> wanted, GroupHealth health)
     {
@@ -65,7 +66,8 @@ internal abstract record MoveStep
         if (voters.Length > FullGroup)
         {
             var unwanted = group.Voters.Where(voter => !wanted.Contains(voter.Node));
-            var replaced = unwanted.MinBy(voter => (health.IsUp(voter.Node), health.HasAll(voter), voter.Node == health.Self));
+            var replaced = unwanted.MinBy(voter => (
+                health.IsUp(voter.Node), health.ZoneOf(voter.Node) != health.ZoneOf(learner.Node), health.HasAll(voter), voter.Node == health.Self));
             foreach (var voter in group.Voters)
                 if (health.IsUp(replaced.Node) && voter != replaced && !health.HasAll(voter)) return new Wait(MoveObstacle.VoterIsBehind, voter.Node);
             voters = voters.Remove(replaced);
@@ -89,6 +91,8 @@ internal abstract record MoveStep
 /// <param name="HasCaughtUp">Whether another replica has durably stored everything that the leader's log held a second ago.</param>
 internal sealed record GroupHealth(NodeId Self, Func<NodeId, bool> IsUp, Func<ReplicaId, bool> HasCaughtUp)
 {
+    public Func<NodeId, string?> ZoneOf { get; init; } = _ => "";
+
     /// <summary>Whether a voter would store the next entry at once. One that has just returned may need hours until then.</summary>
     public bool HasAll(Member voter) => voter.Node == Self || (IsUp(voter.Node) && HasCaughtUp(voter.Replica));
 }

@@ -62,7 +62,10 @@ internal sealed class ReplicaMover(
         ref var settled = ref _settled[held.Id.Value];
         if (ReferenceEquals(settled.Group, group) && ReferenceEquals(settled.Topology, topology)) return;
         var members = held.Status.Members;
-        var health = new GroupHealth(context.Self, heartbeats.IsAlive, replica => members.Any(member => member.Replica == replica && member.HasCaughtUp));
+        var health = new GroupHealth(context.Self, heartbeats.IsAlive, replica => members.Any(member => member.Replica == replica && member.HasCaughtUp))
+        {
+            ZoneOf = node => topology.Find(node)?.Zone,
+        };
         NodeId[] wanted = [.. topology.ReplicasOf(held.Id)];
         var step = MoveStep.Next(group, wanted, health);
 
@@ -116,12 +119,15 @@ internal sealed class ReplicaMover(
     private static bool HasLostReplicas(RaftConfiguration group, Topology topology) =>
         group.Voters.Count(voter => topology.Find(voter.Node) is not null) < Topology.ReplicasPerPartition;
 
-    /// <summary>Tries healthy nodes first. The first node that is ready takes over, and the later requests have no effect.</summary>
+    /// <summary>
+    /// Tries healthy nodes first, and among them those in a better zone. The first node that is ready takes over, and the later requests have no effect.
+    /// </summary>
     private void TransferLeadership(LocalReplica held, MoveStep.HandOver transfer)
     {
         if (context.NowNs < _nextTransferNs[held.Id.Value]) return;
         _nextTransferNs[held.Id.Value] = context.NowNs + TransferRetryNs;
-        foreach (var node in transfer.To.OrderBy(node => heartbeats.ConditionOf(node))) held.Shard.Post(ShardEvent.Transfer(held.Id, node));
+        foreach (var node in transfer.To.OrderBy(heartbeats.ConditionOf).ThenBy(context.Topology.ZoneRankOf))
+            held.Shard.Post(ShardEvent.Transfer(held.Id, node));
     }
 
     private PartitionMove Describe(LocalReplica held, RaftConfiguration group, NodeId[] wanted, MoveStep.Wait? wait)

@@ -41,7 +41,11 @@ public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
         Former = topology.Former,
         Level = topology.Level,
         Restore = topology.Restore,
-        Members = topology.Members.Select(m => new TopologyMember(
-            m.Id.Value, m.Name, m.Address, m.Zone, (uint)m.Weight, m.State, livenessOf(m.Id))).ToArray(),
+        PreferredZones = topology.Layout.PreferredZones,
+        Members = topology.Members.Select(m => new TopologyMember(m.Id.Value, m.Name, m.Address, m.Zone, (uint)m.Weight, m.State, livenessOf(m.Id))
+        {
+            Team = m.Team,
+            IsAbsent = m.Absence.IsAbsent,
+        }).ToArray(),
     };
 }

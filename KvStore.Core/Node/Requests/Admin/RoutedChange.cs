@@ -98,6 +98,12 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
 
         var result = Change.Apply(topology, change, view);
         _reply = result.Reply(topology, view, Coordinator.ThisNode.Options.MoveRate);
+        if (result.Operation is not null || change is ChangeRequest.Rebalance or ChangeRequest.Rearrange)
+        {
+            var placed = DescribeTopology.Of(result.Topology, _ => default, node => view.IsUp(node) ? Liveness.Up : Liveness.Down);
+            _reply = _reply with { Topology = placed };
+        }
+
         if (change.IsPlan || result.Topology == topology) Reply(_reply);
         else if (!shard.TryPostWrite(WriteOf(result.Topology, revision))) EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
     }

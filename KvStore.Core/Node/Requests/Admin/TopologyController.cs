@@ -1,7 +1,6 @@
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 
@@ -13,7 +12,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// </summary>
 internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
 {
-    private readonly DowntimeTracker _downtimes = new();
+    private readonly RepairController _repairs = new(coordinator, health);
 
     /// <summary>When the present hour of the trial of a newer release began.</summary>
     private long _hourBeganNs;
@@ -27,9 +26,10 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     {
         var node = coordinator.ThisNode;
         if (_hourBeganNs == 0) _hourBeganNs = node.NowNs;
-        var away = Away();
+        var decides = coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) == node.Self;
+        _repairs.Observe(decides);
         if (UnlistedJump() is { } jump) Submit(new ChangeRequest.ReportJump(jump));
-        if (coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) != node.Self)
+        if (!decides)
         {
             _hourBeganNs = node.NowNs;
             return;
@@ -37,14 +37,14 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
 
         var topology = node.Topology;
         var view = health.View(topology);
-        var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish()
-            : DeadNodePolicy.Next(topology, view, away, (ulong)node.Options.DeadNodeTimeoutMs) ?? TrialOf(topology, view);
+        var repair = _repairs.Next(topology, view);
+        var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish() : repair ?? TrialOf(topology, view);
         if (change is not null) Submit(change);
     }
 
     private void Submit(ChangeRequest change) => coordinator.Submit(
         new ChangeTopology(change),
-        new RequestContext { Sink = this, Id = 0, DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs) });
+        new RequestContext { Sink = _repairs.SinkFor(change) ?? this, Id = 0, DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs) });
 
     /// <summary>Returns the oldest jump of the cluster time about which this node knows more than the topology.</summary>
     private ClockJump? UnlistedJump()
@@ -72,13 +72,6 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         _hourBeganNs = now;
         _counted = (topology.Version, now);
         return new ChangeRequest.CountTrial();
-    }
-
-    private Dictionary<NodeId, ulong> Away()
-    {
-        var peers = coordinator.Heartbeats.Peers.ToList();
-        return _downtimes.Update(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.SeesAlive(peer.Id)))),
-            coordinator.ThisNode.Clock.BootTimeNs);
     }
 
     /// <summary>Ignores the outcome, because the next tick finds what is left to do.</summary>

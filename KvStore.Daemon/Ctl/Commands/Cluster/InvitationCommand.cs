@@ -1,5 +1,7 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
@@ -8,8 +10,13 @@ namespace KvStore.Daemon.Ctl.Commands.Cluster;
 internal abstract class InvitationCommand : CtlCommand
 {
     private readonly Option<bool> _plan = ChangeCommand.PlanOption();
+    private readonly Option<string?> _zone = Parameters.Text("--zone", "ZONE", "with --plan: the node.zone that the new node will have");
 
-    protected InvitationCommand(string name, string description, string example) : base(name, description, example) => Options.Add(_plan);
+    protected InvitationCommand(string name, string description, string example) : base(name, description, example)
+    {
+        Options.Add(_plan);
+        Options.Add(_zone);
+    }
 
     /// <summary>A dry run may go to any node.</summary>
     public sealed override bool IsForOwnNode(ParseResult parse) => !parse.GetValue(_plan);
@@ -17,14 +24,16 @@ internal abstract class InvitationCommand : CtlCommand
     public sealed override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var replaced = ReplacedBy(parse);
+        var zone = parse.GetValue(_zone);
         if (!parse.GetValue(_plan))
         {
+            if (zone is not null) throw new UsageException("--zone needs --plan. To put a new node into a zone, set node.zone on it before it joins");
             return MembershipCall.RunAsync(
                 context, client => client.Admin.InviteAsync(new InviteRequest { Replaced = replaced }, cancellation: context.Interrupted), text: TextOf);
         }
 
         // The joining node is not known yet. The plan only needs a name and an address that are unused.
-        var joiner = new NewMember("the new node", "new:1", Incarnation: 0);
+        var joiner = new NewMember("the new node", "new:1", Incarnation: 0) { Zone = zone is null ? "" : ClusterRebalanceCommand.Zone(_zone.Name, zone) };
         return ChangeCommand.PlanAsync(context, replaced.Length == 0 ? new ChangeRequest.Join(joiner) : new ChangeRequest.Replace(replaced, joiner));
     }
 

@@ -1,0 +1,74 @@
+using System.Collections.Immutable;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+using static KvStore.Core.Ring.Transition;
+
+namespace KvStore.Core.Ring;
+
+/// <summary>
+/// A repair gives the replicas of a dead member to the others. The member is then absent: it stays in the topology, and a
+/// return gives it its share back. These are pure functions.
+/// </summary>
+internal static class AbsenceChange
+{
+    /// <param name="names">Empty for an operator's request, which concerns all members that are down.</param>
+    public static ChangeResult Repair(Topology topology, IReadOnlyList<string> names, ClusterView view)
+    {
+        RequireLevel(topology, FeatureLevel.Sites, "repairs that keep the member");
+        var dead = Chosen(topology, names).Where(member => member.TakesReplicas && !view.IsUp(member.Id)).ToList();
+        if (dead.Count == 0)
+            return new ChangeResult(topology, topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Retire }));
+        var live = topology.Members.Count(member => member.TakesReplicas && view.IsUp(member.Id));
+        if (live < Topology.MinMembers)
+            throw new ChangeRefusedException(
+                $"every partition needs {Topology.ReplicasPerPartition} nodes, and only {live} that hold replicas are up. "
+                + $"Start {dead[0].Name}. If it is lost for good: {Remedy.Replace(dead[0].Name)}");
+
+        // No node ever returns to the vacant slot of a lost one.
+        ImmutableArray<ClusterMember> members =
+        [
+            .. topology.Members.Except(dead.Where(member => member.IsVacant))
+                .Select(member => dead.Contains(member) ? member with { Absence = member.Absence.Begun(view.NowMs) } : member),
+        ];
+        var wanted = Placed(topology, members, view.Held(topology));
+        if (names.Count > 0) RequireSpace(topology, wanted, view);
+        return BeginEach(topology, OperationKind.Retire, dead, members, wanted, view);
+    }
+
+    public static ChangeResult Return(Topology topology, IReadOnlyList<string> names, ClusterView view)
+    {
+        var back = Chosen(topology, names).Where(member => member is { Absence.IsAbsent: true, IsLeaving: false } && view.IsUp(member.Id)).ToList();
+        if (back.Count == 0) return new ChangeResult(topology, Operation: null);
+        ImmutableArray<ClusterMember> members =
+            [.. topology.Members.Select(member => back.Contains(member) ? member with { Absence = member.Absence.Ended(view.NowMs) } : member)];
+        var wanted = Placed(topology, members, view.Held(topology), reunites: true);
+        RequireSpace(topology, wanted, view);
+        return BeginEach(topology, OperationKind.Rebalance, back, members, wanted, view);
+    }
+
+    private static IEnumerable<ClusterMember> Chosen(Topology topology, IReadOnlyList<string> names) =>
+        topology.Members.Where(member => names.Count == 0 || names.Contains(member.Name));
+
+    private static void RequireSpace(Topology topology, Placement wanted, ClusterView view)
+    {
+        if (ChangeWarnings.LacksSpace(topology, wanted, view).FirstOrDefault() is { } reason) throw new ChangeRefusedException(reason, KvError.DiskFull);
+    }
+
+    /// <summary>Each member gets an operation of its own, and all share one placement.</summary>
+    private static ChangeResult BeginEach(
+        Topology topology, OperationKind kind, List<ClusterMember> nodes, ImmutableArray<ClusterMember> members, Placement wanted, ClusterView view)
+    {
+        // The view lists only the partitions that differ from its own topology, so the first result has the right figures.
+        var first = Begin(topology, kind, nodes[0], successor: null, members, wanted, view);
+        var next = first.Topology;
+        foreach (var node in nodes.Skip(1))
+        {
+            next = Begin(
+                next, kind, node, successor: null, members, wanted, view,
+                operation => operation with { Replicas = first.Operation!.Replicas, Bytes = first.Operation.Bytes }).Topology;
+        }
+
+        var others = Spoken.And(nodes.Skip(1).Select(node => node.Name));
+        return first with { Topology = next, Warning = nodes.Count == 1 ? null : $"This includes the replicas of {others}." };
+    }
+}

@@ -1,0 +1,16 @@
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>When a member's replicas are repaired or come back, or why they are not: u16 node, string text.</summary>
+/// <param name="Text">Whole sentences. Members that wait for the same reason have the same text.</param>
+internal readonly record struct RepairNote(ushort Node, string Text)
+{
+    public static void Encode(ref WireWriter writer, RepairNote note)
+    {
+        writer.UInt16(note.Node);
+        writer.String(note.Text);
+    }
+
+    public static RepairNote Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString());
+}
