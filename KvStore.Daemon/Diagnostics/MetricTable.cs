@@ -24,8 +24,15 @@ internal static class MetricTable
     /// <summary>The health gauges have no series until the node has evaluated the cluster, because 0 would mean healthy.</summary>
     private static SampledMetric[] Cluster =>
     [
-        Gauge("kvd_cluster_health", "0 healthy: any one node may fail now; 1 degraded: one more failure may do harm; 2 critical: some requests are refused.",
+        Gauge("kvd_cluster_health",
+            "0 healthy: any one node may fail now; 1 degraded: a node is not healthy, or one more failure may do harm; "
+            + "2 critical: some requests are refused.",
             s => (int?)s.Cluster?.Level),
+        Gauge("kvd_survived_losses_ratio",
+            "Share of the live nodes, zones or pairs of nodes whose loss would stop no partition. 1: any may fail.",
+            ["loss"], s => s.Cluster is { } cluster ? SurvivedLosses(cluster.Survival) : []),
+        Gauge("kvd_absent_nodes", "Members whose replicas a repair has given to other nodes.",
+            s => s.Cluster?.Topology.Members.Count(member => member.IsAbsent)),
         Gauge("kvd_partitions_without_primary", "Partitions without a primary, as this node sees it. They accept no strong writes.",
             s => s.Cluster?.WithoutPrimary),
         Gauge("kvd_moves_paused", "1 while 'kvctl op pause' suspends replica moves, including those away from a dead node.",
@@ -167,6 +174,16 @@ internal static class MetricTable
         Counter("kvd_write_stall_seconds_total", "Time that writes were stalled because flush or compaction was behind, summed over all writes.",
             s => s.Totals.Sum(c => c.WriteStallNs) / 1e9),
     ];
+
+    private static IEnumerable<Series> SurvivedLosses(Survival survival)
+    {
+        yield return Share(survival.Nodes, "node");
+        yield return Share(survival.Pairs, "pair");
+        if (survival.HasZones) yield return Share(survival.Zones, "zone");
+
+        static Series Share((int Survived, int All) losses, string kind) =>
+            new((double)losses.Survived / Math.Max(1, losses.All), kind);
+    }
 
     private static int OneIf(bool isTrue) => isTrue ? 1 : 0;
 

@@ -99,6 +99,6 @@ internal static class HttpRoutes
             foreach (var finding in member.Findings) text.Append(CultureInfo.InvariantCulture, $"{member.Member.Name} {finding.What}\n");
         }
 
-        return HttpResponse.Text(200, text.ToString());
+        return HttpResponse.Text(200, text.Append(health.Survival.Sentence).Append('\n').ToString());
     }
 }

@@ -44,6 +44,9 @@ internal static class HumanText
         yield return line;
     }
 
+    /// <summary>A clause as the start of a sentence.</summary>
+    public static string Capital(string clause) => char.ToUpperInvariant(clause[0]) + clause[1..];
+
     public static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     private static IEnumerable<string> Words(string paragraph)

@@ -15,7 +15,6 @@ internal static class StatusDocument
 
     public const string RestoringAdvice = "Watches of the former cluster wait for it. If it was interrupted, repeat it with --merge --tokens.";
 
-    private const string NotKnown = "-";
     private const string Reset = "\e[0m";
 
     public static DocumentWriter Json(ClusterHealth cluster)
@@ -26,11 +25,13 @@ internal static class StatusDocument
             .Text("cluster_id", ClusterIdText.Write(cluster.Topology.ClusterId))
             .Text("health", cluster.Word)
             .Text("sentence", cluster.Sentence)
+            .Survival(cluster.Survival)
             .Optional("advice", cluster.Advice)
             .Wide("topology_version", cluster.Topology.Version)
             .Number("partitions", cluster.Topology.PartitionCount)
             .Number("without_primary", cluster.WithoutPrimary)
             .Flag("paused", cluster.Topology.IsPaused)
+            .Preferences(cluster.Topology)
             .Number("feature_level", cluster.Topology.Level.Number)
             .Optional("upgrade", UpgradeNews.Of(cluster))
             .Texts("shared_hosts", SharedHosts.Of(cluster.Topology))
@@ -45,10 +46,8 @@ internal static class StatusDocument
     /// <param name="color">The reader is a terminal that shows colours.</param>
     public static string Text(ClusterHealth cluster, bool color)
     {
-        var text = new StringBuilder(Headline(cluster, color)).Append('\n');
-        var table = new TextTable("NODE", "STATE", "PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW").Right("PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW");
-        foreach (var member in cluster.Members.OrderBy(member => member.Member.Name, NameOrder.Instance)) table.Add(Row(member));
-        table.AppendTo(text);
+        var text = new StringBuilder(Headline(cluster, color)).Append(HumanText.Wrap(cluster.Survival.Sentence));
+        StatusTable.AppendTo(text.Append('\n'), cluster);
         if (NewestRestorePoint.Of(cluster) is { } point && !BackupProblem.Mention(cluster, point))
             text.Append('\n').Append(HumanText.Wrap($"{point.Sentence}."));
         AppendOperations(text, cluster);
@@ -72,13 +71,16 @@ internal static class StatusDocument
         new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
         new(
             "health", Shape.OneOf("healthy", "degraded", "critical"),
-            "healthy: any one node may fail; degraded: all requests are served, but another failure may cause an outage; critical: some requests are refused"),
+            "healthy: any one node may fail; degraded: all requests are served, but a node is not healthy, "
+            + "or another failure may cause an outage; critical: some requests are refused"),
         new("sentence", Shape.Text, "human-readable summary"),
+        new("survival", SurvivalFields.Shape, "which further losses the present voters and the live nodes survive"),
         new("advice", Shape.Text.OrNull(), "advice for the whole cluster; null if the findings have it"),
         new("topology_version", Shape.Wide, "version of the topology"),
         new("partitions", Shape.Integer, "total number of partitions"),
         new("without_primary", Shape.Integer, "number of partitions without a primary"),
         new("paused", Shape.Flag, "whether 'op pause' has paused replica moves, including those away from a dead node"),
+        LayoutFields.PreferredZones,
         new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
         new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
         new("shared_hosts", Shape.List(Shape.Text), "human-readable: the hosts with so many nodes that their failure costs a quorum"),
@@ -126,18 +128,9 @@ internal static class StatusDocument
         if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return (0, upgrade);
         foreach (var problem in BackupProblem.Of(cluster)) yield return (0, $"{problem.What}. {problem.Advice}");
         if (cluster.Advice.Length > 0) yield return (int.MaxValue, cluster.Advice);
-        foreach (var member in cluster.Members)
-        {
-            foreach (var finding in member.Findings)
-            {
-                var failure = finding.State is HealthState.Down or HealthState.Silent && !member.IsVacant && member.Failure.Length > 0
-                    ? $" ({member.Failure})"
-                    : "";
-                if (finding.Advice.Length + failure.Length > 0)
-                    yield return ((int)finding.State, $"{member.Member.Name} {finding.What}{failure}. {finding.Advice}".TrimEnd());
-            }
-        }
-
+        foreach (var remark in MemberRemarks.Of(cluster)) yield return remark;
+        if (Spread.UnlabelledOf(cluster.Topology) is { } lack) yield return (0, $"{lack.What}. {lack.Advice}");
+        if (Spread.FaultOf(cluster.Topology) is { } fault) yield return (0, $"{fault.What}. {fault.Advice}");
         foreach (var host in SharedHosts.Of(cluster.Topology)) yield return (0, $"{host}. {SharedHosts.Risk}");
     }
 
@@ -162,11 +155,13 @@ internal static class StatusDocument
         new("name", Shape.Text, "node name"),
         new("address", Shape.Text, "advertised host:port"),
         RecordFields.Zone,
+        .. LayoutFields.OfMember,
         new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "the node's most severe state"),
         new("findings", Shape.List(Shape.Object(
             new Field("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "name of the state"),
             new Field("what", Shape.Text, "human-readable clause that follows the node's name"),
             new Field("advice", Shape.Text.OrNull(), "what to do; null if nothing"))), "all findings for the node, most severe first"),
+        new("repair_note", Shape.Text.OrNull(), "human-readable: when its replicas move or return, or why not"),
         new("reachable", Shape.Flag, "whether it responded"),
         new("failure", Shape.Text.OrNull(), "human-readable reason why it did not respond"),
         new("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
@@ -192,10 +187,12 @@ internal static class StatusDocument
             .Text("name", member.Member.Name)
             .Text("address", member.Member.Address)
             .Optional("zone", member.Member.Zone)
+            .TeamAndAbsence(member.Member)
             .Text("state", member.State.Name())
             .List(
                 "findings", member.Findings,
                 (item, finding) => item.Text("state", finding.State.Name()).Text("what", finding.What).Optional("advice", finding.Advice))
+            .Optional("repair_note", member.RepairNote)
             .Flag("reachable", member.Status is not null)
             .Text("failure", member.Status is null ? member.Failure : null)
             .Fraction("owns", owns, digits: 4)
@@ -214,19 +211,6 @@ internal static class StatusDocument
             .Number("skew_ms", member.Status?.SkewMs)
             .Text("release", member.Status?.BuildVersion)
             .OldVersion(member.Status?.BuildVersion);
-    }
-
-    /// <summary>Formats the lag. That of an unreachable node is unknown, unless a leader reports one.</summary>
-    public static string Lag(MemberHealth member) =>
-        member.Status is null && member.LagMs == 0 ? NotKnown : SpokenDuration.Of(TimeSpan.FromMilliseconds(member.LagMs));
-
-    private static string[] Row(MemberHealth member)
-    {
-        string[] head = [member.Member.Name, member.State.Name()];
-        if (member.Status is not { } status) return [.. head, NotKnown, NotKnown, Lag(member), NotKnown, NotKnown];
-        return [
-            .. head, status.PrimaryCount.ToString(CultureInfo.InvariantCulture), HumanText.Bytes(status.DataBytes), Lag(member),
-            SpokenDuration.Of(TimeSpan.FromMicroseconds(status.FsyncP95Us)), SpokenDuration.Of(TimeSpan.FromMilliseconds(status.SkewMs))];
     }
 
     private static string Color(HealthLevel level) => level switch

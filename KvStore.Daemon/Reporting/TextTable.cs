@@ -6,6 +6,7 @@ namespace KvStore.Daemon.Reporting;
 internal sealed class TextTable(params string[] headings)
 {
     private readonly List<string[]> _rows = [headings];
+    private readonly Dictionary<int, string> _headings = [];
     private readonly bool[] _right = new bool[headings.Length];
 
     /// <summary>Aligns the named columns to the right.</summary>
@@ -21,6 +22,9 @@ internal sealed class TextTable(params string[] headings)
         _rows.Add(cells);
     }
 
+    /// <summary>Adds a line that stands above the next row, and does not widen a column.</summary>
+    public void AddHeading(string line) => _headings[_rows.Count] = line;
+
     /// <summary>The table, each line ended by a line feed and without trailing blanks.</summary>
     public void AppendTo(StringBuilder text)
     {
@@ -30,8 +34,9 @@ internal sealed class TextTable(params string[] headings)
             for (var i = 0; i < row.Length; i++) widths[i] = Math.Max(widths[i], row[i].Length);
         }
 
-        foreach (var row in _rows)
+        foreach (var (index, row) in _rows.Index())
         {
+            if (_headings.TryGetValue(index, out var heading)) text.Append(heading).Append('\n');
             var line = new StringBuilder();
             for (var i = 0; i < row.Length; i++)
                 line.Append(_right[i] ? row[i].PadLeft(widths[i]) : row[i].PadRight(widths[i])).Append("  ");

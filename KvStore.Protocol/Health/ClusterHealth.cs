@@ -51,10 +51,17 @@ public sealed class ClusterHealth
             .OrderByDescending(move => move.VotersIndex).DistinctBy(move => move.Partition).ToDictionary(move => (int)move.Partition);
         var isLinkCut = answers.Any(answer =>
             MemberHealth.IsHeard(answer.Member, ViewsOf(answer.Member.Node, answers)) == true && CutPeers(answer.Member.Node, answers).Count > 0);
-        var maySpare = topology.Members.Count(member => member.State != MemberState.Leaving) > Limits.Replicas;
+        var takers = answers.Where(answer => answer.Member.TakesReplicas).ToList();
+        var down = takers.Count(answer =>
+            MemberHealth.IsHeard(answer.Member, ViewsOf(answer.Member.Node, answers)) == false);
+        var mayLeave = takers.Count > Limits.Replicas && down <= 1;
+        var notes = answers.FirstOrDefault(answer => answer.Member.Node == leaders[0])?.Status?.RepairNotes ?? [];
         Members = [.. answers.Select(answer => new MemberHealth(
             answer, ViewsOf(answer.Member.Node, answers), CutPeers(answer.Member.Node, answers),
-            isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), maySpare))];
+            new Standing(
+                isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), mayLeave,
+                IsReleased(answer.Member),
+                notes.FirstOrDefault(note => note.Node == answer.Member.Node).Text ?? "")))];
         Mentioned =
         [
             .. Members.Where(member => member.State != HealthState.Up && member.IsWell == Members.All(other => other.IsWell))
@@ -134,6 +141,9 @@ public sealed class ClusterHealth
     /// <summary>Whether a node of another cluster answers at a member's address. Clients may then write to either.</summary>
     internal bool HasTwoClusters => Members.Any(member => member.IsForeign);
 
+    /// <summary>What further failures would do. It is computed at the first call.</summary>
+    internal Survival Survival => field ??= Survival.Of(this);
+
     /// <summary>The limits that partitions are near. Each begins with the name of the primary.</summary>
     internal IEnumerable<UsageWarning> UsageWarnings =>
         from member in Members
@@ -185,11 +195,13 @@ public sealed class ClusterHealth
     /// Whether a partition accepts strong writes without the given nodes. One remaining voter must be able to lead, and be connected to a majority in both
     /// directions. Two replicas with a broken link between them are no quorum.
     /// </summary>
-    public bool TakesWrites(int partition, IReadOnlySet<ushort> gone) => Members.Any(member =>
-        member.TakesWrites && !gone.Contains(member.Member.Node) && VotersOf(partition).Any(half => half.Contains(member.Member.Node))
-        && KeepsMajority(
-            partition,
-            Members.Select(other => other.Member.Node).Where(other => gone.Contains(other) || !AreConnected(member.Member.Node, other)).ToHashSet()));
+    public bool TakesWrites(int partition, IReadOnlySet<ushort> gone)
+    {
+        var voters = new VoterSet(VotersOf(partition), partition);
+        return voters.Nodes.Any(leader => !IsGone(leader, gone)
+            && Members.Any(member => member.Member.Node == leader && member.TakesWrites)
+            && voters.HasMajority(other => !IsGone(other, gone) && AreConnected(leader, other)));
+    }
 
     /// <summary>Returns the names of the members that answered, but miss a node's heartbeats or whose heartbeats the node misses.</summary>
     public IReadOnlyList<string> ApartFrom(ushort node) =>
@@ -260,9 +272,15 @@ public sealed class ClusterHealth
 
     private bool IsGone(ushort node, IReadOnlySet<ushort> gone) => gone.Contains(node) || !_members.Contains(node);
 
+    /// <summary>While the repair is open, a primary may not have reported that the member still votes.</summary>
+    private bool IsReleased(TopologyMember member) => member.IsAbsent
+        && !Topology.Operations.Any(op => op is { IsOpen: true, Kind: OperationKind.Retire } && op.Node == member.Node)
+        && !Moves.Values.Any(move => move.Voters.Contains(member.Node) || move.VotersOutgoing.Contains(member.Node));
+
     private string MemberSummary()
     {
-        var said = Mentioned.Select(member => $"{member.Member.Name} {member.Findings[0].What}");
+        var said = MemberGroup.Of(this, Mentioned, member => member.Member.IsAbsent ? member.Findings[0].What : null)
+            .Select(group => group.Clause);
         return string.Join(", ", Members.All(member => member.IsWell) ? said.Prepend($"all {Members.Count} nodes are up") : said);
     }
 
@@ -293,7 +311,7 @@ public sealed class ClusterHealth
         if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";
         if (!IsSound && Members.All(member => member.State <= HealthState.Merging)) return "everything works, but these writes would be lost with that disk";
         if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works as long as the known address stays reachable";
-        return IsSound
+        return Members.All(member => member.IsWell || member.IsReleased)
             ? $"each of {Topology.PartitionCount} partitions has a primary and {Limits.Replicas} up-to-date replicas"
             : "everything works, but one more failure may interrupt service";
     }

@@ -29,18 +29,20 @@ public sealed class MemberHealth
     private const string MergedOnReconnect = "They are merged when it reconnects. Do not delete its data before that.";
 
     private readonly bool _isFull;
+    private readonly Standing _standing;
+    private bool _isAdviceDropped;
 
     /// <param name="answer">The member's own report.</param>
     /// <param name="seen">The reports about it from the peers that answered.</param>
     /// <param name="cutPeers">The names of the connected peers that miss its heartbeats.</param>
-    /// <param name="awaited">The number of its preferred partitions that another member leads.</param>
-    /// <param name="maySpare">Whether enough others are left to take its data.</param>
-    internal MemberHealth(MemberAnswer answer, IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers, int awaited, bool maySpare)
+    internal MemberHealth(
+        MemberAnswer answer, IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers,
+        Standing standing)
     {
         (Member, Status, Failure, _isFull, HasOtherKey) = (answer.Member, answer.Status, answer.Failure, answer.IsFull, answer.HasOtherKey);
-        IsForeign = answer.IsForeign;
+        (IsForeign, _standing) = (answer.IsForeign, standing);
         LagMs = seen.Count == 0 ? 0 : seen.Max(view => view.BehindMs);
-        var found = Find(seen, cutPeers, awaited, maySpare).OrderByDescending(finding => finding.State).ToList();
+        var found = Find(seen, cutPeers).OrderByDescending(finding => finding.State).ToList();
         var canCatchUp = !found.Any(finding => finding.State is HealthState.LinkCut or HealthState.Full or >= HealthState.NotStoring);
         Findings = [.. found.Select(finding => finding.State == HealthState.CatchingUp && !canCatchUp ? finding with { Advice = "" } : finding)];
     }
@@ -85,9 +87,20 @@ public sealed class MemberHealth
     /// <summary>Whether this member is healthy: it does not keep the cluster from tolerating the loss of any one node.</summary>
     public bool IsWell => State <= HealthState.Balancing;
 
+    /// <inheritdoc cref="Standing.IsReleased"/>
+    internal bool IsReleased => _standing.IsReleased;
+
+    /// <summary>What happens next to its replicas, as sentences. Empty if nothing is known to happen.</summary>
+    internal string RepairNote => !_isAdviceDropped && (IsMissing || Member.IsAbsent) ? _standing.RepairNote : "";
+
+    /// <summary>The advice of its worst finding for several members at once, with NODE in place of its name.</summary>
+    internal string SharedAdvice =>
+        Findings[0] == _standing.Down(Member, Member.Name) ? _standing.Down(Member, "NODE").Advice : Findings[0].Advice;
+
     /// <summary>Drops advice that holds only while the others have a quorum. Without one, they cannot know either whether this member is down.</summary>
     internal void LeaveAdviceToCluster()
     {
+        _isAdviceDropped = true;
         if (State is not (HealthState.Down or HealthState.Stranger) || IsVacant) return;
         var what = State == HealthState.Down ? "cannot be reached" : HasOtherKey ? "runs without its data, or with a different cluster key" : Findings[0].What;
         Findings = [new Finding(State, what), .. Findings.Skip(1)];
@@ -98,18 +111,23 @@ public sealed class MemberHealth
         !IsVacant && Status is { TopologyVersion: > 0 and var own } && TopologyReply.AreParted(own, version);
 
     /// <summary>Reports that the member is on the other side of a mistaken forced recovery.</summary>
-    internal void ReportSplitBrain() =>
+    internal void ReportSplitBrain()
+    {
+        _isAdviceDropped = true;
         Findings = [new Finding(State, "has run as a separate cluster since a 'kvctl cluster recover'", Remedy.SplitBrain)];
+    }
 
     /// <summary>Drops advice that holds only after the operator has decided which side continues.</summary>
     internal void AwaitDecision()
     {
+        _isAdviceDropped = true;
         if (Status?.State != NodeState.Superseded) Findings = [.. Findings.Select(finding => finding with { Advice = "" })];
     }
 
     /// <summary>Drops the member's advice, because the fix is to repeat the forced recovery.</summary>
     internal void AwaitForcedRecovery(ulong version)
     {
+        _isAdviceDropped = true;
         if (!IsMissing || IsVacant) return;
         var what = DisagreesAboutForcedRecovery(version) ? "disagrees with the others about the last 'kvctl cluster recover'"
             : State == HealthState.Down ? "cannot be reached" : Findings[0].What;
@@ -125,10 +143,10 @@ public sealed class MemberHealth
 
     private static bool HasLostState(IReadOnlyCollection<PeerView> seen) => seen.Any(view => view.Forgetful > 0);
 
-    private IEnumerable<Finding> Find(IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers, int awaited, bool maySpare)
+    private IEnumerable<Finding> Find(IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers)
     {
         var isHeard = IsHeard(Member, seen);
-        if ((FindForeign() ?? FindVacancy(isHeard) ?? FindQuarantine() ?? FindAbsence(seen, isHeard, maySpare)) is { } single)
+        if ((FindForeign() ?? FindVacancy(isHeard) ?? FindQuarantine() ?? FindAbsence(seen, isHeard)) is { } single)
         {
             yield return single;
             yield break;
@@ -155,7 +173,9 @@ public sealed class MemberHealth
         foreach (var finding in FindInReplicas(seen)) yield return finding;
         foreach (var finding in FindInCondition(condition)) yield return finding;
         foreach (var finding in FindInStatus(isHeard)) yield return finding;
-        if (awaited > 0 && mayLead) yield return Await(awaited, seen.Max(view => (uint?)view.SlownessMs) ?? 0);
+        if (Member is { IsAbsent: true, State: not MemberState.Leaving }) yield return Standing.Returning;
+        if (_standing.Awaited > 0 && mayLead)
+            yield return Await(_standing.Awaited, seen.Max(view => (uint?)view.SlownessMs) ?? 0);
     }
 
     /// <summary>Finds the problems that only the member itself can report.</summary>
@@ -204,7 +224,7 @@ public sealed class MemberHealth
     };
 
     /// <summary>No peer receives the node's heartbeats, so nothing else is known about it.</summary>
-    private Finding? FindAbsence(IReadOnlyCollection<PeerView> seen, bool? isHeard, bool maySpare)
+    private Finding? FindAbsence(IReadOnlyCollection<PeerView> seen, bool? isHeard)
     {
         if (Status is not null || !(isHeard == false || (isHeard is null && Failure.Length > 0))) return null;
         if (HasLostState(seen)) return s_lostState;
@@ -213,12 +233,7 @@ public sealed class MemberHealth
                 HealthState.Stranger, "runs without its data, or on an old copy",
                 "It does not have the cluster key: its data directory is missing, or is a copy from before the key was changed. "
                 + $"Check its log. If the right directory is lost: {Remedy.Replace(Member.Name)}.");
-        var leave = maySpare ? $" To move its replicas to the others now: {Remedy.Leave(Member.Name)}." : "";
-        return new Finding(HealthState.Down, "is down", Member.State == MemberState.Leaving
-            ? "It was leaving, and may have fast writes that the others lack. Start it to let it finish. "
-                + $"If it is lost for good: {Remedy.Leave(Member.Name)}."
-            : "If kvd is not running there, start it. If it exits again, see 'sudo journalctl -u kvd' on that host. If it is running, check the network. "
-                + $"The node then catches up automatically. If it is lost for good: {Remedy.Replace(Member.Name)}.{leave}");
+        return _standing.Down(Member, Member.Name);
     }
 
     /// <summary>Finds partial connectivity: the caller or some peers reach the node, and others do not.</summary>

@@ -8,8 +8,10 @@ namespace KvStore.Protocol.Health;
 public static class Spoken
 {
     /// <summary>"a, b and c".</summary>
-    public static string And(IEnumerable<string> words) =>
-        words.ToList() is { Count: > 2 } many ? $"{string.Join(", ", many[..^1])} and {many[^1]}" : string.Join(" and ", words);
+    public static string And(IEnumerable<string> words) => Joined([.. words], " and ");
+
+    /// <summary>"a, b or c".</summary>
+    internal static string Or(IEnumerable<string> words) => Joined([.. words], " or ");
 
     /// <summary>Bytes in the largest binary unit that keeps at least one whole: `0 B`, `1.5 KiB`, `12.0 GiB`.</summary>
     internal static string Bytes(ulong bytes)
@@ -21,4 +23,7 @@ public static class Spoken
         for (; value >= 1024 && unit < units.Length - 1; unit++) value /= 1024;
         return string.Create(CultureInfo.InvariantCulture, $"{value:F1} {units[unit]}");
     }
+
+    private static string Joined(string[] words, string last) =>
+        words.Length > 2 ? $"{string.Join(", ", words[..^1])}{last}{words[^1]}" : string.Join(last, words);
 }

@@ -44,7 +44,8 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
             if (isKnown && cluster.KeepsMajority(partition, gone)) hindered.UnionWith(cluster.VotersOf(partition).SelectMany(half => half).Except(gone));
         }
 
-        var reasons = missing.Select(member => $"{member.Member.Name} {member.Findings.First(CannotStepIn).What}").ToList();
+        var reasons = missing.Where(member => !member.IsReleased)
+            .Select(member => $"{member.Member.Name} {member.Findings.First(CannotStepIn).What}").ToList();
         reasons.AddRange(cluster.Members.Where(member => hindered.Contains(member.Member.Node))
             .SelectMany(member => member.Findings.Where(Hinders).Select(finding => $"{member.Member.Name} {finding.What}")));
         if (cluster.CountsFormerMembers) reasons.Add("the replicas of a removed node are still being rebuilt");
@@ -71,6 +72,8 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
         member.Status is not { State: NodeState.Up } status || status.Node != member.Member.Node
             ? $"{member.Member.Name} may have fast writes that no other node has, and must be up to report them"
         : status.DetachedWrites > 0 ? $"{member.Member.Name} has fast writes that no other node has yet"
+        : member.Member.IsAbsent && status.Replicas > 0
+            ? $"{member.Member.Name} may have fast writes that no other node has, until it has closed its old replicas"
         : apart.Count > 0 ? $"{member.Member.Name} may have fast writes that no other node has, because its connection to {Spoken.And(apart)} is broken"
         : null;
 
@@ -78,7 +81,7 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
     /// A node that is starting, lagging, stopping or being rebuilt cannot make up the quorum for one that stops. Nor can one whose disk is full, because its
     /// WAL has space for a few more seconds only. A slow disk may be hung, and a node that does not answer may have just exited.
     /// </summary>
-    private static bool CannotStepIn(Finding finding) => finding == MemberHealth.SlowDisk
+    internal static bool CannotStepIn(Finding finding) => finding == MemberHealth.SlowDisk
         || finding.State is HealthState.Starting or HealthState.CatchingUp or HealthState.Damaged or HealthState.Full or HealthState.Stopping
             or >= HealthState.Silent;
 

@@ -39,6 +39,9 @@ public sealed record TopologyMember(
 
     /// <summary>Whether a repair has given its replicas to other nodes. It takes its share back when it has been healthy.</summary>
     internal bool IsAbsent { get; init; }
+
+    /// <summary>Whether a placement may give it replicas.</summary>
+    internal bool TakesReplicas => State != MemberState.Leaving && !IsAbsent;
 }
 
 /// <summary>

@@ -63,7 +63,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: kvd has not been healthy for 15 minutes
-              action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
+              action: "'sudo kvctl cluster status' on a node says what to do. Stop no other node, unless it says that the cluster survives that."
 
   - name: a cluster that flaps between degraded and critical is an alert
     interval: 1m
@@ -79,7 +79,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: kvd has not been healthy for 15 minutes
-              action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
+              action: "'sudo kvctl cluster status' on a node says what to do. Stop no other node, unless it says that the cluster survives that."
 
   - name: one node is down, and one runs without a cluster
     interval: 1m

@@ -30,7 +30,7 @@ groups:
           severity: ticket
         annotations:
           summary: "{{ $labels.job }} has not been healthy for 15 minutes"
-          action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
+          action: "'sudo kvctl cluster status' on a node says what to do. Stop no other node, unless it says that the cluster survives that."
 
       - alert: KvdNodeAway
         expr: up{job=~"kvd.*"} == 0 or kvd_partitions == 0

@@ -39,6 +39,7 @@ internal static class Diagnosis
         if (cluster.Topology.Restore.IsRunning) yield return new(StatusDocument.Restoring, StatusDocument.RestoringAdvice);
         foreach (var host in SharedHosts.Of(cluster.Topology))
             yield return new(host, $"{SharedHosts.Risk} Give each node a host of its own: see docs/how-to/run-on-one-host.md.");
+        foreach (var finding in LayoutDiagnosis.Of(cluster)) yield return finding;
         foreach (var member in cluster.Members)
             if (member.Status is { } status)
                 foreach (var finding in Of(member, status)) yield return finding;
@@ -70,7 +71,7 @@ internal static class Diagnosis
         if (!File.Exists(path)) yield break;
         if (SecretFile.ProblemOf(path) is { } problem)
         {
-            yield return new("This host could not rejoin after the loss of its disk", $"{Capital(problem)}.");
+            yield return new("This host could not rejoin after the loss of its disk", $"{HumanText.Capital(problem)}.");
             yield break;
         }
 
@@ -129,11 +130,11 @@ internal static class Diagnosis
         var age = SnapshotAge.Of(cluster, now);
         if (age > s_latestSnapshot)
             yield return new(
-                Capital(SnapshotAge.Describe(age)),
+                HumanText.Capital(SnapshotAge.Describe(age)),
                 "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one.");
         if (age is null && problems.Count == 0)
             yield return new(
-                Capital(SnapshotAge.Describe(age)),
+                HumanText.Capital(SnapshotAge.Describe(age)),
                 cluster.Members.All(member => member.Status is not null)
                     ? "Replication does not protect against accidental deletes. Unless another host saves snapshots, "
                         + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
@@ -165,6 +166,4 @@ internal static class Diagnosis
                 + $"{(status.SkewMs > 0 ? "ahead of" : "behind")} most others",
                 "Synchronize all hosts with the same NTP servers.");
     }
-
-    private static string Capital(string clause) => char.ToUpperInvariant(clause[0]) + clause[1..];
 }

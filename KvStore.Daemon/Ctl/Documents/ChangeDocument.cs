@@ -11,6 +11,11 @@ internal static class ChangeDocument
 {
     public const string Schema = "kvd.change/1";
 
+    /// <summary>Running clients learn new members, but one that starts knows only its given addresses.</summary>
+    public const string UpdateAddresses =
+        "Put the addresses from 'kvctl cluster members' into their connection strings, between the @ and the /, "
+        + "and into their lists of endpoints. If you use cluster.members, update it in kvd.conf on all hosts.";
+
     public static DocumentWriter Json(ChangeReply reply, bool isPlan) => new DocumentWriter(Schema, ok: true)
         .Flag("plan", isPlan)
         .Text("operation", reply.Operation is { } operation && !isPlan ? operation.Id.ToString(CultureInfo.InvariantCulture) : null)
@@ -22,6 +27,7 @@ internal static class ChangeDocument
         .Number("seconds", reply.Seconds)
         .Optional("given_up", reply.GivenUp)
         .Texts("warnings", reply.Warnings)
+        .Survival(reply.Topology is null ? null : Survival.Planned(reply.Topology), isPlanned: true)
         .Wide("topology_version", reply.Version);
 
     public static string Text(ChangeReply reply, bool isPlan)
@@ -45,6 +51,9 @@ internal static class ChangeDocument
         foreach (var ended in reply.Ended) text.Append($"This {(isPlan ? "would end" : "ends")} op {ended.Id} ({ended.Title}).\n");
         if (reply.GivenUp.Length > 0) text.Append(HumanText.Wrap($"{reply.GivenUp}."));
         foreach (var warning in reply.Warnings) text.Append(HumanText.Wrap(warning));
+        if (isPlan && reply.Topology is { } after) text.Append(HumanText.Wrap(Survival.Planned(after).Afterwards));
+        if (reply.Operation is { Kind: OperationKind.Leave, Result: not OperationResult.Cancelled } leave)
+            text.Append(HumanText.Wrap($"Clients must not depend on the address of {leave.Name}. {UpdateAddresses}"));
         return text.ToString();
     }
 
@@ -65,6 +74,9 @@ internal static class ChangeDocument
             new("seconds", Shape.Integer, "minimum duration of the moves, given the nodes' 'move_rate'"),
             new("given_up", Shape.Text.OrNull(), "what is lost by proceeding without an unreachable node; null if nothing is"),
             new("warnings", Shape.List(Shape.Text), "what may delay the change, or make the cluster less safe"),
+            new(
+                "survival", SurvivalFields.Shape.OrNull(),
+                "which losses the cluster survives afterwards; null if the change does not concern the placement"),
             new("topology_version", Shape.Wide, "version of the topology"),
         ],
         new Field("changed", Shape.Flag, "only from 'token revoke': false if --if-present found no such token"));

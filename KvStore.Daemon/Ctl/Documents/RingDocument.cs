@@ -19,10 +19,12 @@ internal static class RingDocument
             .Text("cluster_id", ClusterIdText.Write(topology.ClusterId))
             .Wide("topology_version", topology.Version)
             .Number("partitions", topology.PartitionCount)
+            .Preferences(topology)
             .List("nodes", RingShare.Of(topology), (item, share) => item
                 .Wide("id", share.Member.Node)
                 .Text("name", share.Member.Name)
                 .Optional("zone", share.Member.Zone)
+                .TeamAndAbsence(share.Member)
                 .Number("weight", share.Member.Weight)
                 .Fraction("owns", share.Owns, digits: 4)
                 .Number("replicas", share.Replicas)
@@ -59,15 +61,17 @@ internal static class RingDocument
             new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
             new("topology_version", Shape.Wide, "version of the topology"),
             new("partitions", Shape.Integer, "total number of partitions"),
-            new("nodes", Shape.List(Shape.Object(
+            LayoutFields.PreferredZones,
+            new("nodes", Shape.List(Shape.Object([
                 new Field("id", Shape.Wide, "node ID, never reused"),
                 new Field("name", Shape.Text, "node name"),
                 RecordFields.Zone,
+                .. LayoutFields.OfMember,
                 new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
                 new Field("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
                 new Field("replicas", Shape.Integer, "partitions it holds"),
                 new Field("preferred", Shape.Integer, "partitions it leads in a healthy cluster"),
-                new Field("primaries", Shape.Integer, "partitions it leads now"))), "the members"),
+                new Field("primaries", Shape.Integer, "partitions it leads now")])), "the members"),
             new("ring", Shape.List(Shape.Object(
                 new Field("partition", Shape.Integer, "partition number"),
                 new Field("held_by", Shape.List(Shape.Text), "the nodes that hold it, in preference order"),

@@ -45,7 +45,7 @@ internal static class TopDocument
         {
             table.Add(
                 member.Member.Name, member.State.Name(), Rate(rate?.Reads), Rate(rate?.Writes), Rate(rate?.Failures), Time(member.Status?.Traffic.MedianUs),
-                Time(member.Status?.Traffic.P99Us), Time(member.Status?.FsyncP95Us), StatusDocument.Lag(member));
+                Time(member.Status?.Traffic.P99Us), Time(member.Status?.FsyncP95Us), StatusTable.Lag(member));
         }
 
         table.AppendTo(text);

@@ -5,6 +5,7 @@ using KvStore.Core.Storage;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Health;
 using NUnit.Framework;
 using Shouldly;
 
@@ -52,6 +53,20 @@ public sealed class NodeMetricsTests
         Series(Export(), "kvd_cluster_health").ShouldBe("2");
         Series(Export(), "kvd_partitions_without_primary").ShouldBe("5");
         Series(Export(), "kvd_moves_paused").ShouldBe("0");
+    }
+
+    [Test]
+    public void The_metrics_say_what_the_cluster_survives()
+    {
+        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = Reported.HealthOf(Reported.Cluster("abcabcabc")) });
+        Ratios().ShouldBe(["1", "1", "0.75"]);
+        var repaired = Reported.HealthOf(Reported.Repaired("abcabcabc", "n1 n4 n7"));
+        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = repaired });
+        Ratios().Take(2).ShouldBe(["1", "0"]);
+        Series(Export(), "kvd_absent_nodes").ShouldBe("3");
+
+        IEnumerable<string?> Ratios() => ((string[])["node", "zone", "pair"])
+            .Select(loss => Series(Export(), $"kvd_survived_losses_ratio{{loss=\"{loss}\"}}"));
     }
 
     /// <summary>An alert on its age needs to know that there is none.</summary>

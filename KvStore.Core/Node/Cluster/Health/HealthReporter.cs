@@ -317,7 +317,8 @@ internal sealed class HealthReporter(
     /// </summary>
     private void LogChange(ClusterHealth health)
     {
-        var state = $"{health.Level} {string.Join(' ', health.Mentioned.Select(member => $"{member.Member.Name} {member.State}"))}";
+        var members = health.Mentioned.Select(member => $"{member.Member.Name} {member.State} {member.IsReleased}");
+        var state = $"{health.Level} {string.Join(' ', members)}";
         var isStable = state == _seen;
         _seen = state;
         if (!isStable || state == _logged) return;

@@ -1,7 +1,11 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
@@ -31,8 +35,34 @@ internal sealed class ClusterJoinCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var request = new JoinRequest { Invitation = parse.GetValue(_invitation) ?? await ReadAsync(context), Address = parse.GetValue(_address) ?? "" };
-        return await MembershipCall.RunAsync(
-            context, client => client.Admin.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
+        InitReply? joined = null;
+        var status = await MembershipCall.RunAsync(
+            context, async client => joined = await client.Admin.JoinAsync(request, cancellation: context.Interrupted),
+            awaitsData: !parse.GetValue(_detach));
+        if (status == ExitCode.Done && !context.Settings.Json && joined is { IsMember: true })
+            await AdviseAsync(context, joined);
+        return status;
+    }
+
+    /// <summary>Prints what to do next. The join has succeeded, so an error here changes nothing.</summary>
+    private static async Task AdviseAsync(CtlContext context, InitReply joined)
+    {
+        // A member that is replaced at its own address is removed at once.
+        var replaced = joined.Operation is { Kind: OperationKind.Replace } replace ? replace.Node : -1;
+        if (joined.Nodes.Any(node => node.Node == replaced))
+            context.Print(HumanText.Wrap($"Clients must learn the new address. {ChangeDocument.UpdateAddresses}"));
+        try
+        {
+            await using var client = await context.ConnectAsync(context.ClientOptions with { CoordinatorOnly = true });
+            var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
+            var regrouping = await LayoutDiagnosis.AskRegroupingAsync(client, topology, context.Interrupted);
+            foreach (var finding in LayoutDiagnosis.OfZones(topology).Append(regrouping).OfType<DoctorFinding>())
+                context.Print(HumanText.Wrap($"{finding.What}. {finding.Advice}"));
+        }
+        catch (KvException)
+        {
+            // 'kvctl doctor' says the same.
+        }
     }
 
     private static async Task<string> ReadAsync(CtlContext context)

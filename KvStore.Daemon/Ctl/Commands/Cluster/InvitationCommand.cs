@@ -2,6 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
@@ -28,8 +29,10 @@ internal abstract class InvitationCommand : CtlCommand
         if (!parse.GetValue(_plan))
         {
             if (zone is not null) throw new UsageException("--zone needs --plan. To put a new node into a zone, set node.zone on it before it joins");
+            var request = new InviteRequest { Replaced = replaced };
             return MembershipCall.RunAsync(
-                context, client => client.Admin.InviteAsync(new InviteRequest { Replaced = replaced }, cancellation: context.Interrupted), text: TextOf);
+                context, client => client.Admin.InviteAsync(request, cancellation: context.Interrupted),
+                text: reply => TextOf(reply, replaced));
         }
 
         // The joining node is not known yet. The plan only needs a name and an address that are unused.
@@ -38,10 +41,17 @@ internal abstract class InvitationCommand : CtlCommand
     }
 
     /// <summary>A reply without an invitation means that the member was already replaced.</summary>
-    private static string TextOf(InitReply reply) =>
-        reply is { Invitation: "", Operation: { } done }
-            ? $"{ChangeDocument.Text(new ChangeReply { Version = 0, Operation = done }, isPlan: false)}To add another node, run 'sudo kvctl cluster invite'.\n"
-            : InitDocument.Text(reply);
+    private static string TextOf(InitReply reply, string replaced)
+    {
+        if (reply is { Invitation: "", Operation: { } done })
+        {
+            return ChangeDocument.Text(new ChangeReply { Version = 0, Operation = done }, isPlan: false)
+                + "To add another node, run 'sudo kvctl cluster invite'.\n";
+        }
+
+        var clients = $"If the new node has another address, clients must learn it. {ChangeDocument.UpdateAddresses}";
+        return (replaced.Length == 0 ? "" : $"{HumanText.Wrap(clients)}\n") + InitDocument.Text(reply);
+    }
 
     /// <summary>Returns the member that the new node replaces, or an empty string.</summary>
     protected abstract string ReplacedBy(ParseResult parse);

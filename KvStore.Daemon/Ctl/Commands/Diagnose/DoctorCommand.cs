@@ -20,6 +20,8 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
             findings.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
+            var regrouping = await LayoutDiagnosis.AskRegroupingAsync(client, cluster.Topology, context.Interrupted);
+            if (regrouping is not null) findings.Add(regrouping);
 
             // Only operators may see the tokens.
             if (context.Settings.Endpoints.All(NodeAddress.IsPath))

@@ -15,13 +15,21 @@ namespace KvStore.Tests.Daemon.Ctl.Commands;
 /// <summary>Changes of the cluster and their operations, against a node that answers as told.</summary>
 public sealed class ChangeCommandTests
 {
+    private const string ForClients = """
+        Clients must not depend on the address of n4. Put the addresses from
+        'kvctl cluster members' into their connection strings, between the @ and the /,
+        and into their lists of endpoints. If you use cluster.members, update it in
+        kvd.conf on all hosts.
+
+        """;
+
     [Test]
     public async Task Leave_waits_until_the_operation_is_done()
     {
         await using var node = Changing(OperationResult.Done);
         var run = await CtlRun.AtAsync(node, "cluster", "leave", "n4");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Out.ShouldBe("n4 leaves: 16 of 48 replicas, 3.0 MiB (op 13)\nn4 leaves: done after 38 s\n");
+        run.Out.ShouldBe($"n4 leaves: 16 of 48 replicas, 3.0 MiB (op 13)\n{ForClients}n4 leaves: done after 38 s\n");
         ChangeRequest.Decode(node.Only(FrameType.ChangeTopology)).ShouldBe(new ChangeRequest.Leave("n4"));
     }
 
@@ -62,7 +70,7 @@ public sealed class ChangeCommandTests
         await using var node = Changing(OperationResult.Done);
         var run = await CtlRun.AtAsync(node, "cluster", "rebalance", "--weight", "n4=2", "--weight", "n1=3", "--plan");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Out.ShouldBe("n4 leaves: would copy 16 of 48 replicas, 3.0 MiB, which takes 1 s or more\n");
+        run.Out.ShouldBe($"n4 leaves: would copy 16 of 48 replicas, 3.0 MiB, which takes 1 s or more\n{ForClients}");
         var request = ChangeRequest.Decode(node.Only(FrameType.ChangeTopology)).ShouldBeOfType<ChangeRequest.Rebalance>();
         request.IsPlan.ShouldBeTrue();
         request.Weights.ShouldBe([("n4", 2U), ("n1", 3U)]);
