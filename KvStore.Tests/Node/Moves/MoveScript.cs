@@ -27,6 +27,8 @@ internal sealed class MoveScript
 
     public NodeId[] Wanted { get; set; } = [];
 
+    public Func<NodeId, string?> ZoneOf { get; init; } = _ => "";
+
     public int Added { get; private set; }
 
     public void Begin(params int[] voters)
@@ -105,7 +107,10 @@ internal sealed class MoveScript
 
     private GroupHealth Health() => new(
         Node(Leader), node => IsUp(node.Value),
-        replica => Group.IsVoter(replica) ? !_behind.Contains(Group.Find(replica)!.Value.Node.Value) : _copied.Contains(replica));
+        replica => Group.IsVoter(replica) ? !_behind.Contains(Group.Find(replica)!.Value.Node.Value) : _copied.Contains(replica))
+    {
+        ZoneOf = ZoneOf,
+    };
 
     private void Apply(ConfigurationChange change) => Group = ConfigurationChange.Apply(Group, change).At(new LogIndex(++_index));
 

@@ -5,7 +5,8 @@ internal static class PlantedCatalogue
 {
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
-        .. RaftBugs.All, .. MoveBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All, .. StorageBugs.All, .. MembershipBugs.All,
+        .. RaftBugs.All, .. MoveBugs.All, .. SiteBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All,
+        .. StorageBugs.All, .. MembershipBugs.All,
         .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All,
         .. EtcdBugs.All.Select(bug => bug with { NeedsEtcd = true }),
     ];

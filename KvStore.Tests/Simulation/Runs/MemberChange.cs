@@ -15,6 +15,15 @@ internal enum MemberChange
 
     /// <summary>Ends a change in progress.</summary>
     Cancel = 5,
+
+    /// <summary>All members get one of two to four zones.</summary>
+    Zones = 6,
+
+    PreferZone = 7,
+    Regroup = 8,
+
+    /// <summary>The replicas of all members that are down move to the others.</summary>
+    Repair = 9,
 }
 
 /// <summary>What a node has to do with a partition that moves.</summary>

@@ -42,6 +42,9 @@ internal sealed record RunResult(
 
     public EtcdCounts Etcd { get; init; }
 
+    /// <summary>The operations of the topology, each as its kind and its result.</summary>
+    public IReadOnlyCollection<string> Operations { get; init; } = [];
+
     public bool IsClean => Violations.Count == 0;
 
     /// <summary>The same each time a seed is run, in whatever process, or the seed is worth nothing.</summary>

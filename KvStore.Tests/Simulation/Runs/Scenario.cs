@@ -101,6 +101,7 @@ internal sealed record Scenario
             Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
         if (scenario.HasEtcd && seed % 3 == 0) scenario = scenario with { Options = scenario.Options with { EtcdHistoryMs = 2_000 } };
+        if (SitePlan.IsFor(seed)) return SitePlan.ApplyTo(scenario, random.Fork());
         return SlowPlan.IsFor(seed) ? SlowPlan.ApplyTo(scenario, random.Fork()) : scenario;
     }
 

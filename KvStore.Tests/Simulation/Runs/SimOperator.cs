@@ -1,4 +1,5 @@
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation.Hosts;
 
@@ -39,6 +40,10 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
         if (kind is MemberChange.Join or MemberChange.Replace && TryCountNewMember()) AddHost(kind == MemberChange.Join ? "" : member);
         else if (kind == MemberChange.Leave) Ask(new ChangeRequest.Leave(member));
         else if (kind == MemberChange.Cancel && open.Count > 0) Ask(new ChangeRequest.Cancel(open[random.Next(open.Count)].Id));
+        else if (kind == MemberChange.Zones) Ask(new ChangeRequest.Rearrange { Zones = ZonesFor(topology, random), PreferredZones = [] });
+        else if (kind == MemberChange.PreferZone) Ask(new ChangeRequest.Rearrange { PreferredZones = [$"z{random.Next(2)}"] });
+        else if (kind == MemberChange.Regroup) Ask(new ChangeRequest.Rearrange { Regroups = true });
+        else if (kind == MemberChange.Repair) Ask(new ChangeRequest.Repair([]));
         else Ask(new ChangeRequest.Rebalance([(member, (uint)random.Next(2, 5))]));
     }
 
@@ -58,6 +63,12 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
         if (member.State == MemberState.Leaving) Ask(new ChangeRequest.Leave(member.Name));
         Remind(node);
     });
+
+    private static (string Node, string Zone)[] ZonesFor(Topology topology, Prng random)
+    {
+        var (zones, first) = (random.Next(2, 5), random.Next(4));
+        return [.. topology.Members.Select((member, i) => (member.Name, $"z{(first + i) % zones}"))];
+    }
 
     private static bool IsFinal(SimReply? reply) =>
         reply is { Error: null or { Code: KvError.InvalidRequest or KvError.NotFound or KvError.AlreadyInitialized } };

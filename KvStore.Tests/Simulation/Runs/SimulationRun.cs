@@ -126,13 +126,18 @@ internal sealed class SimulationRun : IDisposable
 
         // Large writes that only one node has take longer over a slow link. So it continues while they become fewer.
         for (var (before, left) = (long.MaxValue, DetachedWrites); !isAtRest && left < before; (before, left) = (left, DetachedWrites))
-            isAtRest = _cluster.World.RunUntil(HasComeToRest, RestWithinNs);
+            isAtRest = _cluster.World.RunUntil(HasComeToRest, RestWithinNs + ReturnWithinNs);
         foreach (var stop in _nemesis.Stops) _violations.Add(new Violation("stop", stop));
         foreach (var refusal in _nemesis.Refusals) _violations.Add(new Violation("start", refusal));
         if (!isAtRest)
             _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}"));
         return isAtRest ? FinalState.Read(_cluster.Running) : [];
     }
+
+    /// <summary>A member that has flapped waits before it takes its share back. One that is down now may still be repaired.</summary>
+    private long ReturnWithinNs => SitePlan.IsFor(_scenario.Seed)
+        ? 2 * _cluster.Topology.Members.Max(member => member.Absence.Backoff) * _scenario.Options.DeadNodeTimeoutMs * NsPerMs
+        : 0;
 
     private long DetachedWrites => _cluster.Running.Sum(node => node.Counters.DetachedWrites);
 
@@ -206,6 +211,7 @@ internal sealed class SimulationRun : IDisposable
         var document = _cluster.Topology;
         if (document.Operations.Any(operation => operation.IsOpen) || _cluster.Running.Any(node => node.Topology.Version != document.Version)
             || !_cluster.IsSettled()) return false;
+        if (document.Members.Any(member => member.Absence.IsAbsent)) return false;
         if (_cluster.HandingOver > 0 || _cluster.Running.Any(node => node.Counters.DetachedWrites > 0)) return false;
         foreach (var replicas in Replicas().GroupBy(r => r.Replica.Id))
         {
@@ -295,6 +301,7 @@ internal sealed class SimulationRun : IDisposable
             ToldLater = _history.ToldLater,
             Coordination = CoordinationCounts.Of(_coordination),
             Etcd = _etcd.Counts,
+            Operations = [.. (_cluster.Topology?.Operations ?? []).Select(each => $"{(each.IsReturn ? "Return" : each.Kind)} {each.Result}")],
             Detached = history.Writes.Count(w => w.IsDetached),
             Conflicts = history.Replicas.GroupBy(replica => replica.Partition).Sum(g => g.First().Journal.Count),
         };

@@ -27,6 +27,8 @@ internal sealed class SimulationTally
     private ulong _steps;
     private CoordinationCounts _coordination;
 
+    public SortedDictionary<string, int> Operations { get; } = new(StringComparer.Ordinal);
+
     public int Runs { get; private set; }
 
     public EtcdCounts Etcd { get; private set; }
@@ -55,6 +57,7 @@ internal sealed class SimulationTally
         _steps += result.Steps;
         _coordination = _coordination.Plus(result.Coordination);
         Etcd = Etcd.Plus(result.Etcd);
+        foreach (var operation in result.Operations) Operations[operation] = Operations.GetValueOrDefault(operation) + 1;
         foreach (var (kind, count) in result.Faults) _faults[kind] = _faults.GetValueOrDefault(kind) + count;
     }
 
@@ -93,6 +96,7 @@ internal sealed class SimulationTally
             + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
         text.AppendLine(CultureInfo.InvariantCulture, $"coordination: {_coordination}");
         if (Etcd.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"etcd: {Etcd}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"operations: {string.Join(", ", Operations.Select(each => $"{each.Key} {each.Value}"))}");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");
         return text.ToString();
     }

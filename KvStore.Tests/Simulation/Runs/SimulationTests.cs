@@ -17,6 +17,7 @@ internal sealed class SimulationTests
     private const int DurationMs = 60_000;
     private const int DefaultSeeds = 100;
     private const int EtcdSeeds = 30;
+    private const int SiteSeeds = 12;
 
     [Test]
     [Slow]
@@ -32,6 +33,14 @@ internal sealed class SimulationTests
     {
         var counts = TallyOfCleanRuns(Scenario.EtcdSeed(1), EtcdSeeds).Etcd;
         counts.IsEnoughFor(EtcdSeeds).ShouldBeTrue($"only {counts}");
+    }
+
+    [Test]
+    [Slow]
+    public void Keeps_every_guarantee_while_nodes_are_repaired_and_return()
+    {
+        var operations = TallyOfCleanRuns(SitePlan.FirstSeed, SiteSeeds).Operations;
+        foreach (var needed in (string[])["Retire Done", "Retire Cancelled", "Return Done", "Rebalance Done", "Join Done"]) operations.ShouldContainKey(needed);
     }
 
     [Test]

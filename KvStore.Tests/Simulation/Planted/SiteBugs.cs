@@ -1,0 +1,26 @@
+namespace KvStore.Tests.Simulation.Planted;
+
+/// <summary>Mistakes in zones, repairs and returns.</summary>
+internal static class SiteBugs
+{
+    private const string Balancer = "KvStore.Core/Node/Cluster/Leadership/LeaderBalancer.cs";
+
+    public static IReadOnlyList<PlantedBug> All { get; } =
+    [
+        new("move-ignores-zones", "no step of a move puts a majority into one zone",
+            new PlantedEdit("KvStore.Core/Node/Cluster/Moves/ReplicaMover.cs", "topology.Find(node)?.Zone", "\"\""))
+        {
+            Story = "No_step_of_a_regrouping_puts_a_majority_into_one_zone",
+        },
+        new("distance-beats-preference", "a distant preferred zone leads",
+            new PlantedEdit(Balancer, "ZoneAdvantageOf(peer) == 0", "true"))
+        {
+            Story = "A_distant_preferred_zone_leads_also_after_restarts",
+        },
+        new("absent-holds-no-horizon", "tombstones wait for the fast writes of an absent member",
+            new PlantedEdit("KvStore.Core/Node/Gc/GcHorizonHold.cs", "!member.IsVacant", "(!member.IsVacant && !member.Absence.IsAbsent)"))
+        {
+            Story = "A_GC_horizon_waits_for_a_node_whose_replicas_have_moved_to_others",
+        },
+    ];
+}
