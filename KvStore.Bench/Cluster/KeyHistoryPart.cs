@@ -50,7 +50,7 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
     {
         var keys = new KeySpace(20_000 / scale, 256);
         await using var clusters = new ClusterSet();
-        KvdCluster[] three = [.. catalog.CreateKvdOfSizes([3, 3, 3])];
+        KvdCluster[] three = [.. catalog.CreateKvdOfSizes([(3, 1), (3, 1), (3, 1)])];
         clusters.AddRange(three);
         await Alternation.StartAsync(clusters, keys, cancellation);
         await CommandAsync(three[1], cancellation, "history", "enable", "other/");

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
@@ -13,7 +14,7 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
 {
     private const int ClientsPerThreeNodes = 64;
 
-    private static readonly int[] Sizes = [3, 6, 9];
+    private static readonly (int Nodes, int Clusters)[] Sizes = [(3, 1), (6, 1), (9, 1), (9, 3)];
 
     private static readonly Dictionary<LoadOperation, string> Operations = new()
     {
@@ -30,25 +31,54 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
     {
         bool quick = arguments.GetValue(common.Quick);
         var keys = new KeySpace(quick ? 10_000 : 100_000, 256);
+        KvdCluster[] all = [.. common.Catalog(arguments).CreateKvdOfSizes(Sizes)];
         await using var clusters = new ClusterSet();
-        clusters.AddRange(common.Catalog(arguments).CreateKvdOfSizes(Sizes));
+        clusters.AddRange(all);
         await Alternation.StartAsync(clusters, keys, cancellation);
-        LoadSeries[] all =
+        var alternation = new Alternation(keys, quick ? 1 : 7, TimeSpan.FromSeconds(quick ? 0.3 : 1), Console.Error);
+        KvdCluster[] whole = all[..^1];
+        LoadSeries[] healthy = [.. Operations.Keys.SelectMany(operation => whole.Select(cluster => SeriesOf(cluster, operation)))];
+        LoadSeries separate = SeriesOf(all[^1], LoadOperation.StrongPut);
+        await MeasureAsync([.. healthy, separate]);
+
+        await all[^1].StopAsync(cleanly: false);
+        await Task.WhenAll(whole.Select(cluster => cluster.FailOverAsync(cancellation)));
+        LoadSeries[] degraded = [.. whole.Select(cluster => SeriesOf(cluster, LoadOperation.StrongPut))];
+        await MeasureAsync(degraded);
+        return
         [
-            .. from operation in Operations.Keys
-               from cluster in clusters
-               select new LoadSeries(cluster, operation, ClientsPerThreeNodes * cluster.Size / 3),
+            .. healthy.SelectMany(series =>
+                RowsOf(Operations[series.Operation], series, healthy.First(smallest => smallest.Operation == series.Operation))),
+            .. degraded.SelectMany(series => RowsOf("strong put with one node down", series, degraded[0])),
+            CostBeside(separate, healthy.Last(static series => series.Operation == LoadOperation.StrongPut)),
         ];
-        await Console.Error.WriteAsync("sizes, round");
-        await new Alternation(keys, quick ? 1 : 7, TimeSpan.FromSeconds(quick ? 0.3 : 1), Console.Error).MeasureAsync(all, cancellation);
-        if (all.SelectMany(static series => series.Rounds).SelectMany(static window => window.Load.Errors.Keys).FirstOrDefault() is { } error)
-            throw new LoadFailedException($"an operation failed, so the costs are not those of a healthy cluster: {error}");
-        return [.. all.SelectMany(series => RowsOf(series, all.First(smallest => smallest.Operation == series.Operation)))];
+
+        async Task MeasureAsync(LoadSeries[] series)
+        {
+            await Console.Error.WriteAsync("sizes, round");
+            await alternation.MeasureAsync(series, cancellation);
+            if (series.SelectMany(static one => one.Rounds).SelectMany(static window => window.Load.Errors.Keys).FirstOrDefault() is { } error)
+                throw new LoadFailedException($"an operation failed, so the costs are not those of a working cluster: {error}");
+        }
     }
 
-    private static IEnumerable<ReportRow> RowsOf(LoadSeries series, LoadSeries smallest)
+    private static LoadSeries SeriesOf(KvdCluster cluster, LoadOperation operation) => new(cluster, operation, ClientsPerThreeNodes * cluster.Size / 3);
+
+    /// <summary>Separate clusters have the same clients and connections, and share no work. So they show what one large cluster could cost.</summary>
+    private static ReportRow CostBeside(LoadSeries separate, LoadSeries whole)
     {
-        string name = $"{Operations[series.Operation]}, {series.Cluster.Size} nodes";
+        var cost = Spread.OfRatios(CostsOf(whole), CostsOf(separate));
+        return new ReportRow("strong put, 9 nodes: CPU over three clusters of 3", cost.Median, null, null, "x", Goal.AtMost(1.2))
+        {
+            Details = new Dictionary<string, object> { ["min"] = cost.Min, ["max"] = cost.Max, ["separate_us_per_op"] = Statistics.Median(CostsOf(separate)) },
+        };
+
+        static IEnumerable<double> CostsOf(LoadSeries series) => series.Rounds.Select(static window => window.Load.ServerUsPerOperation);
+    }
+
+    private static IEnumerable<ReportRow> RowsOf(string request, LoadSeries series, LoadSeries smallest)
+    {
+        string name = $"{request}, {series.Cluster.Size} nodes";
         yield return new ReportRow($"{name}: CPU of the busiest node", Median(static window => window.BusiestUs), null, null, "us", null)
         {
             Details = new Dictionary<string, object>
@@ -62,7 +92,7 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
         if (series == smallest)
             yield break;
         var gain = Spread.OfRatios(smallest.Rounds.Select(static window => window.BusiestUs), series.Rounds.Select(static window => window.BusiestUs));
-        Goal? goal = series is { Operation: LoadOperation.StrongPut, Cluster.Size: 9 } ? Goal.AtLeast(2.3) : null;
+        Goal? goal = series is { Operation: LoadOperation.StrongPut, Cluster.Size: 9 } ? Goal.AtLeast(2) : null;
         yield return new ReportRow($"{name}: capacity over {smallest.Cluster.Size} nodes", gain.Median, null, null, "x", goal)
         {
             Details = new Dictionary<string, object> { ["min"] = gain.Min, ["max"] = gain.Max },

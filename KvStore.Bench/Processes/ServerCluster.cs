@@ -102,6 +102,8 @@ internal abstract class ServerCluster : IAsyncDisposable
         Data.Dispose();
     }
 
+    protected bool IsRunning(int server) => _processes.ContainsKey(server);
+
     /// <summary>Starts a server unless it runs.</summary>
     protected ServerProcess Add(int server)
     {

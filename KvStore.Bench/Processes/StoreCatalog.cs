@@ -48,6 +48,9 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
         };
 
     /// <summary>kvd clusters that run at once, each with the default number of partitions for its size. They take the ports of all stores.</summary>
-    public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<int> sizes) =>
-        sizes.Select((size, i) => new KvdCluster(Kvd, dataParent, firstPort + (2 * sizes.Take(i).Sum()), Topology.PartitionsFor(size), size));
+    public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<(int Nodes, int Clusters)> sizes) => sizes.Select((size, i) =>
+    {
+        int port = firstPort + (2 * sizes.Take(i).Sum(static other => other.Nodes));
+        return new KvdCluster(Kvd, dataParent, port, Topology.PartitionsFor(size.Nodes / size.Clusters), size.Nodes) { Clusters = size.Clusters };
+    });
 }

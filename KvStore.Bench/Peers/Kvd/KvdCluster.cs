@@ -39,6 +39,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Client addresses of the nodes, `host:port`.</summary>
     public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, size).Select(Endpoint)];
 
+    /// <summary>With more than one, the nodes form so many separate open clusters of equal size, among which the clients split their keys.</summary>
+    public int Clusters { get; init; } = 1;
+
     /// <summary>Whether the cluster requires TLS and a token.</summary>
     public bool IsSecured { get; init; }
 
@@ -64,16 +67,21 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     private bool StandsInForEtcd => Name == EtcdName;
 
+    /// <summary>The servers of each cluster. The first one bootstraps it.</summary>
+    private IEnumerable<int[]> Groups => Enumerable.Range(0, size).Chunk(size / Clusters);
+
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        StandsInForEtcd ? new EtcdTarget(EtcdUrls, design, certificate: null) : new KvdTarget(Endpoints, design, Credentials);
+        StandsInForEtcd ? new EtcdTarget(EtcdUrls, design, certificate: null)
+        : Clusters == 1 ? new KvdTarget(Endpoints, design, Credentials)
+        : new SplitTarget([.. Groups.Select(group => new KvdTarget([.. group.Select(Endpoint)], design))]);
 
     public override Task<double> CountSyncsAsync(CancellationToken cancellation) => SumMetricAsync("kvd_wal_fsync_duration_seconds_count", cancellation);
 
-    /// <summary>The sum of a metric without labels over all nodes.</summary>
+    /// <summary>The sum of a metric without labels over all nodes that run.</summary>
     public async Task<double> SumMetricAsync(string metric, CancellationToken cancellation)
     {
         double sum = 0;
-        for (int server = 0; server < size; server++)
+        foreach (int server in Enumerable.Range(0, size).Where(IsRunning))
         {
             string[] lines = (await Http.GetStringAsync(new Uri($"http://{HttpAddress(server)}/metrics"), cancellation)).Split('\n');
             sum += double.Parse(lines.Single(line => line.StartsWith(metric + " ", StringComparison.Ordinal))[metric.Length..], CultureInfo.InvariantCulture);
@@ -102,6 +110,13 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         await WaitUntilAsync(stop => AnswersAsync(FourthNode, "/livez", stop), cancellation);
         await OrderAsync(FourthNode, cancellation, "join", "--detach", InvitationIn(await OrderAsync(0, cancellation, "invite")));
         return process;
+    }
+
+    /// <summary>Kills the last node, and waits until the others lead its partitions.</summary>
+    public async Task FailOverAsync(CancellationToken cancellation)
+    {
+        await KillAsync(size - 1);
+        await WaitUntilAsync(stop => HasHealthAsync(0, "degraded", stop), cancellation);
     }
 
     /// <summary>The fourth node begins to leave.</summary>
@@ -146,17 +161,25 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             await InitialiseAsync(cancellation);
             _initialised = true;
         }
-        return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation))
+        foreach (int[] group in Groups)
+        {
+            if (!await HasHealthAsync(group[0], "healthy", cancellation))
+                return false;
+        }
+        return await AllAnswerAsync("/readyz", cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation))
             && (!HasEtcdListener || await EtcdTarget.FindLeaderAsync(EtcdUrls, pinned: null, cancellation) is not null);
     }
 
     /// <summary>The first node bootstraps the cluster, and the others join.</summary>
     private async Task InitialiseAsync(CancellationToken cancellation)
     {
-        string[] init = ["init", "--size", $"{size}", "--partitions", $"{partitions}"];
-        string invitation = InvitationIn(await OrderAsync(0, cancellation, IsSecured ? [.. init, "--secured"] : init));
-        for (int server = 1; server < size; server++)
-            await OrderAsync(server, cancellation, "join", invitation);
+        foreach (int[] group in Groups)
+        {
+            string[] init = ["init", "--size", $"{group.Length}", "--partitions", $"{partitions}"];
+            string invitation = InvitationIn(await OrderAsync(group[0], cancellation, IsSecured ? [.. init, "--secured"] : init));
+            foreach (int server in group.Skip(1))
+                await OrderAsync(server, cancellation, "join", invitation);
+        }
     }
 
     /// <summary>Creates the clients' token at the first call. The other nodes learn of it a moment later.</summary>
@@ -215,14 +238,15 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         }
     }
 
-    /// <summary>Every partition has a primary and every node is up, according to its status (kvd.status/1).</summary>
-    private async Task<bool> IsHealthyAsync(CancellationToken cancellation)
+    /// <summary>Every partition has a primary, and the status (kvd.status/1) has this health.</summary>
+    private async Task<bool> HasHealthAsync(int server, string health, CancellationToken cancellation)
     {
-        CommandRun status = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(0), "--json", "cluster", "status"], cancellation);
-        if (status.ExitCode != 0)
+        const int notHealthy = 10;
+        CommandRun status = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(server), "--json", "cluster", "status"], cancellation);
+        if (status.ExitCode is not (0 or notHealthy))
             return false;
         using var document = JsonDocument.Parse(status.Output);
-        return document.RootElement.GetProperty("health").GetString() == "healthy"
+        return document.RootElement.TryGetProperty("health", out JsonElement word) && word.GetString() == health
             && document.RootElement.GetProperty("without_primary").GetInt32() == 0;
     }
 
