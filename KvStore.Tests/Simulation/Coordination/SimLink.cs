@@ -40,8 +40,13 @@ internal sealed class SimLink(SimCluster cluster, Prng random)
     /// <summary>Returns 0 if no node runs.</summary>
     public int AnyNode() => cluster.Running.Select(node => (int)node.Self.Value).ToList() is { Count: > 0 } nodes ? nodes[random.Next(nodes.Count)] : 0;
 
-    /// <summary>Returns a node if it answers pings, and otherwise any node.</summary>
-    public int Prefer(int node) => cluster.IsUp(node) && !cluster.SchedulerOf(node).Paused ? node : AnyNode();
+    /// <summary>Returns a node if it answers pings. Otherwise it returns another one that does, or any node if none does.</summary>
+    public int Prefer(int node)
+    {
+        if (AnswersPings(node)) return node;
+        var others = cluster.Running.Select(other => (int)other.Self.Value).Where(AnswersPings).ToList();
+        return others.Count > 0 ? others[random.Next(others.Count)] : AnyNode();
+    }
 
     /// <summary>Returns the newest primary of a key, or any node.</summary>
     public int PrimaryOf(string key)
@@ -71,6 +76,8 @@ internal sealed class SimLink(SimCluster cluster, Prng random)
         }.SubmitTo(call.Node.Coordinator));
         if (!_isPinging) Ping();
     }
+
+    private bool AnswersPings(int node) => cluster.IsUp(node) && !cluster.SchedulerOf(node).Paused;
 
     private void Ping()
     {
