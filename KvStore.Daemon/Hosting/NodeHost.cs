@@ -54,9 +54,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly NodeRunner _runner;
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
-    private readonly KeyCheck _keyCheck;
+    private readonly SilentMemberCheck _silentMemberCheck;
     private readonly ClusterTimeCache _time;
-    private readonly ForeignClusterCheck _foreignClusterCheck;
     private readonly Lazy<TlsKey> _keyWithoutCluster = new(TlsKey.Draw);
 
     /// <summary>This lock is held while the ports are opened, and from the moment when the process exits before it is ready.</summary>
@@ -98,8 +97,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         Lifecycle = new NodeLifecycle(config, options, platform, _runner, _log);
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
-        _keyCheck = new KeyCheck(Lifecycle, _log);
-        _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, platform, _log);
+        _silentMemberCheck = new SilentMemberCheck(Lifecycle, platform, _log);
         var scan = new BackupScan(config.SnapshotDirectory);
         Backups = new BackupMonitor(config.SnapshotDirectory, () => ScanBackups(scan), TimeProvider.System);
         Overview = new OverviewSource(config, () => Node, _metrics, Backups, _clock);
@@ -186,8 +184,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _starting = false;
         _membershipHandler.OnListening();
         _ = _addressMonitor.WatchAsync(_fatal);
-        _ = _keyCheck.RunAsync();
-        _ = _foreignClusterCheck.RunAsync();
+        _ = _silentMemberCheck.RunAsync();
         if (isMember) Lifecycle.Begin();
         else if (_config.Cluster is { Members: var members }) _log.LogInformation("no cluster yet: looking for {Members}", string.Join(", ", members));
         else
@@ -320,8 +317,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         Lifecycle.StopRejoin();
         _membershipHandler.Dispose();
         _addressMonitor.Dispose();
-        _keyCheck.Dispose();
-        _foreignClusterCheck.Dispose();
+        _silentMemberCheck.Dispose();
         _listener?.StopAccepting();
         _listeners?.StopAccepting();
         _limits?.Dispose();

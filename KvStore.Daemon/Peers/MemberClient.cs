@@ -29,6 +29,11 @@ internal sealed class MemberClient(IMemberTransport transport, PeerTimeouts time
     public Task<HelloAck> ProbeAsync(string address, Hello hello, Credentials? credentials, CancellationToken stop) =>
         transport.ProbeAsync(address, hello, timeouts.Probe, credentials, stop);
 
+    /// <summary>As <see cref="ProbeAsync"/>, but it waits for a busy node as long as a peer link does.</summary>
+    public Task<HelloAck> HandshakeAsync(
+        string address, Hello hello, Credentials? credentials, CancellationToken stop) =>
+        transport.ProbeAsync(address, hello, timeouts.Handshake, credentials, stop);
+
     /// <summary>Returns the boot number of the process at an address, or null if none answers there with this incarnation.</summary>
     /// <exception cref="KvException">One of the two processes is overloaded, so the result is unknown.</exception>
     public async Task<ulong?> BootAtAsync(string address, ulong incarnation, ClusterFile cluster, NodeIdentity asker, CancellationToken stop)

@@ -19,8 +19,11 @@ internal readonly record struct PeerStart(ClusterMember Member, ulong Boot, Lsn 
 
 /// <summary>Decides which starts of other members this node accepts, and sends a refused peer the reason.</summary>
 /// <param name="cluster">Returns the current cluster file.</param>
-internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, PeerTimeouts timeouts, ILogger log)
+internal sealed class PeerAdmission(
+    IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, MemberClient members, ILogger log)
 {
+    private readonly Lock _gate = new();
+    private readonly List<(PeerStart Start, Task<(KvError Reason, string Message)?> Refusal)> _checks = [];
     private string _lastLogged = "";
 
     /// <summary>The refusal for a node whose release is too old for the cluster.</summary>
@@ -40,27 +43,58 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
         return false;
     }
 
-    private async Task<(KvError Reason, string Message)?> RefusalOfAsync(PeerStart start, CancellationToken stop)
+    /// <summary>Returns null if the start is admitted.</summary>
+    public async Task<(KvError Reason, string Message)?> RefusalOfAsync(PeerStart start, CancellationToken stop)
     {
         if (start.FeatureLevel < cluster().Topology.Level.Number) return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
         if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot) && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
         return node.RefusalOf(start.Member.Id, start.Boot, start.Recovered) is { } lost ? (KvError.Forgot, lost) : null;
     }
 
-    /// <summary>A cloned directory has all the secrets of the original. Only the address tells the two apart.</summary>
-    private async Task<(KvError Reason, string Message)?> CheckAddressAsync(PeerStart start, CancellationToken stop)
+    /// <summary>
+    /// The lanes of one start share a probe. Another start needs its own, because a probe that began before that start
+    /// may have found its predecessor.
+    /// </summary>
+    private Task<(KvError Reason, string Message)?> CheckAddressAsync(PeerStart start, CancellationToken stop)
+    {
+        lock (_gate)
+        {
+            _checks.RemoveAll(check => check.Refusal.IsCompleted);
+            var shared = _checks.Find(check => check.Start == start).Refusal;
+            if (shared is not null) return shared;
+            var refusal = ProbeAddressAsync(start, stop);
+            _checks.Add((start, refusal));
+            return refusal;
+        }
+    }
+
+    /// <summary>
+    /// A cloned directory has all the secrets of the original. Only the address tells the two apart. Without an answer
+    /// there, the peer is neither admitted nor reported as a clone, because its host may only be busy.
+    /// </summary>
+    private async Task<(KvError Reason, string Message)?> ProbeAddressAsync(PeerStart start, CancellationToken stop)
     {
         var member = start.Member;
         try
         {
-            var there = await MemberClient.OverSockets(timeouts).BootAtAsync(member.Address, member.Incarnation, cluster(), identity, stop);
-            if (there is not null) return there == start.Boot ? null : (KvError.Copy, DuplicateNodeCheck.Explain(member));
-            return (KvError.Unavailable,
-                $"{member.Name} is not admitted yet: it does not answer at its address {member.Address}, so it may run on a cloned directory");
+            var hello = MemberClient.HelloOf(identity);
+            var there = await members.HandshakeAsync(member.Address, hello, cluster().Handshake, stop);
+            if (there.Incarnation != member.Incarnation) return NoAnswer($"{member.Address}: another node runs there");
+            return there.BootId == start.Boot ? null : (KvError.Copy, DuplicateNodeCheck.Explain(member));
         }
-        catch (KvException shortage)
+        catch (KvException failure) when (failure.Code != KvError.Unreachable)
         {
-            return (KvError.Unavailable, $"{member.Name} is not admitted yet: {shortage.Message}");
+            return NotYet(failure.Message);
         }
+        catch (Exception failure) when (failure is KvException or FormatException)
+        {
+            return NoAnswer(failure.Message);
+        }
+
+        (KvError, string) NoAnswer(string addressAndCause) =>
+            NotYet($"it does not answer at its address {addressAndCause}");
+
+        (KvError, string) NotYet(string reason) =>
+            (KvError.Unavailable, $"{member.Name} is not admitted yet: {reason}");
     }
 }

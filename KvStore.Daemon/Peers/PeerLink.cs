@@ -9,6 +9,7 @@ internal sealed class PeerLink : IDisposable
 {
     private readonly FrameConnection?[] _lanes = new FrameConnection?[(int)PeerLane.Bulk + 1];
     private readonly CancellationTokenSource _end;
+    private volatile TaskCompletionSource _controlOpened = NewSignal();
 
     /// <param name="member">The other member.</param>
     /// <param name="stop">Cancels all links.</param>
@@ -32,12 +33,21 @@ internal sealed class PeerLink : IDisposable
 
     public IEnumerable<FrameConnection> Connections => _lanes.OfType<FrameConnection>();
 
-    /// <summary>Null while there is no connection. Any thread may read it.</summary>
+    /// <summary>Null while there is no connection. Any thread may read it, and one at a time may set it.</summary>
     public FrameConnection? this[PeerLane lane]
     {
         get => Volatile.Read(ref _lanes[(int)lane]);
-        set => Volatile.Write(ref _lanes[(int)lane], value);
+        set
+        {
+            Volatile.Write(ref _lanes[(int)lane], value);
+            if (lane != PeerLane.Control) return;
+            if (value is not null) _controlOpened.TrySetResult();
+            else if (_controlOpened.Task.IsCompleted) _controlOpened = NewSignal();
+        }
     }
+
+    /// <summary>Completes when the control lane has a connection.</summary>
+    public Task ControlOpened => _controlOpened.Task;
 
     /// <summary>Marks the member as removed. Its connections stay open for now, because the requests that it has forwarded still need replies.</summary>
     public void Leave()
@@ -51,4 +61,6 @@ internal sealed class PeerLink : IDisposable
         _end.Cancel();
         _end.Dispose();
     }
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 }

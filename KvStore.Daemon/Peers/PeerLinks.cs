@@ -28,12 +28,11 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     : IPeerTransport, IDisposable
 {
     private static readonly PeerLane[] s_lanes = Enum.GetValues<PeerLane>();
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>The first probe comes soon, because a removed node fails its clients' requests until it stops.</summary>
     private static readonly TimeSpan FirstProbeDelay = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LongestBackOff = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
 
@@ -63,8 +62,9 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     /// <summary>Sets the receiver of incoming frames. Peers may connect from then on.</summary>
     public void Attach(IPeerListener node)
     {
-        (_node, _handshake, _admission) =
-            (node, new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log), new PeerAdmission(node, identity, () => _cluster, timeouts, log));
+        _node = node;
+        _handshake = new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log);
+        _admission = new PeerAdmission(node, identity, () => _cluster, MemberClient.OverSockets(timeouts), log);
         _links = _cluster.Topology.Members.Where(member => member.Id != self).ToDictionary(member => member.Id, member => new PeerLink(member, _stop.Token));
     }
 
@@ -258,16 +258,23 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         _node!.OnPeerLane(peer, lane, false);
     }
 
-    /// <summary>No peer dials a node that was removed while it was down. So the node probes the peers that should have dialled it.</summary>
+    /// <summary>
+    /// No peer dials a node that was removed while it was down. So the node probes the peers that should have dialled
+    /// it. Any of them can tell it, so it asks one in each round.
+    /// </summary>
     private async Task ProbeSilentPeersAsync()
     {
+        var schedule = new ProbeSchedule(probesPerRound: 1);
         try
         {
-            for (var pause = FirstProbeDelay; ; pause = ProbeInterval)
+            await Task.Delay(FirstProbeDelay, _stop.Token);
+            while (true)
             {
-                await Task.Delay(pause, _stop.Token);
-                await Task.WhenAll(_links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null)
-                    .Select(link => TryDialAsync(link, lane: null)));
+                var links = _links;
+                var silent = links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null);
+                foreach (var member in schedule.NextRound(silent.Select(link => link.Member)))
+                    _ = TryDialAsync(links[member.Id], lane: null);
+                await Task.Delay(WholeSeconds.UntilNext, _stop.Token);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
@@ -282,6 +289,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     {
         try
         {
+            // A peer that is down, starts or is overloaded gets one attempt at a time, and not one for each lane.
+            if (lane is not (null or PeerLane.Control)) await link.ControlOpened.WaitAsync(link.Ended);
             await DialAsync(link.Member, lane, link.Ended);
             return null;
         }
@@ -295,7 +304,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     private async Task DialForeverAsync(PeerLink link, PeerLane lane)
     {
         var member = link.Member;
-        var backOff = FirstBackOff;
+        var backoff = new Backoff(FirstBackOff, LongestBackOff);
         string? lastReason = null;
         while (!link.Ended.IsCancellationRequested)
         {
@@ -308,12 +317,10 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
             lastReason = end?.Message;
 
             // The backoff starts again after a long-lived connection, and after a change of the cluster file, which may have brought a new key.
-            backOff = Environment.TickCount64 - started > 5_000 || _cluster != cluster
-                ? FirstBackOff
-                : TimeSpan.FromTicks(Math.Min(backOff.Ticks * 2, LongestBackOff.Ticks));
+            if (Environment.TickCount64 - started > 5_000 || _cluster != cluster) backoff.Reset();
             try
             {
-                await Task.Delay(backOff, link.Ended);
+                await Task.Delay(backoff.Next(), link.Ended);
             }
             catch (OperationCanceledException)
             {

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Tidy;
 public sealed partial class SimulatedMembershipTests
 {
     /// <summary>The parts that only real processes run.</summary>
-    private static readonly string[] s_notSimulated = ["/AddressMonitor.cs", "/KeyCheck.cs", "/OwnAddress.cs", "/Legacy/"];
+    private static readonly string[] s_notSimulated = ["/AddressMonitor.cs", "/OwnAddress.cs", "/Legacy/"];
 
     [Test]
     public void Membership_code_gets_time_threads_and_randomness_from_its_platform()

@@ -18,7 +18,10 @@ namespace KvStore.Daemon.Membership.Joining;
 /// <param name="keep">Writes the addresses that the node can ask to the disk.</param>
 internal sealed class JoinClient(PendingCluster pending, JoinApplication self, Action<PendingCluster> keep, IPlatform platform, ILogger log)
 {
-    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>An application may cost a TLS handshake, and the last node may come minutes later.</summary>
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The asked node may first have to find out that a link is blocked.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(4);
@@ -87,6 +90,8 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<ClusterFile> WaitAsync(CancellationToken stop)
     {
+        // The seed node applies to itself, which costs nothing.
+        var backoff = new Backoff(s_firstPause, Barrier is null ? s_longestPause : s_firstPause);
         while (true)
         {
             stop.ThrowIfCancellationRequested();
@@ -94,7 +99,11 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
             {
                 if (await TryEnterAsync(stop) is { } cluster) return cluster;
                 RememberHosts();
-                if (await ReachAsync(stop)) continue;
+                if (await ReachAsync(stop))
+                {
+                    backoff.Reset();
+                    continue;
+                }
             }
             catch (Exception e) when (e is KvException or DiskException)
             {
@@ -104,7 +113,7 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
                 _logged = e.Message;
             }
 
-            await platform.DelayAsync(s_retryInterval, stop);
+            await platform.DelayAsync(backoff.Next(), stop);
         }
     }
 

@@ -18,7 +18,7 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// </summary>
 internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
-    /// <summary>A node without a majority probes every second instead.</summary>
+    /// <summary>A node without a majority probes sooner, and one that misses its address every second.</summary>
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
     /// <summary>The wait before a node announces a new address. Until then, the original of a cloned directory may still start.</summary>
@@ -29,6 +29,10 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
 
     private readonly MemberClient _members = MemberClient.OverSockets(new PeerTimeouts(config.TimeoutMs));
     private readonly CancellationTokenSource _stop = new();
+    private readonly ProbeSchedule _ownAddressProbes = new(probesPerRound: 1);
+
+    /// <summary>Any member can tell this node of a successor, so it asks one in each round.</summary>
+    private readonly ProbeSchedule _successorProbes = new(probesPerRound: 1);
     private long? _missingSince;
 
     /// <summary>Whether only another member reached this node's address at the last successful probe.</summary>
@@ -42,12 +46,15 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
         for (long? probedAt = null; !stop.IsCancellationRequested; await Task.Delay(WholeSeconds.UntilNext, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
-            var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };
-            if (!isAlone && probedAt is { } last && Stopwatch.GetElapsedTime(last) < s_interval) continue;
             if (lifecycle.Cluster is not { } cluster || cluster.Topology.Find(lifecycle.Self) is not { } self) continue;
+            var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };
+            var asked = _successorProbes.NextRound(isAlone ? cluster.Topology.Members.Remove(self) : []);
+            var isScheduled = _ownAddressProbes.NextRound(isAlone ? [self] : []).Count > 0;
+            var isRecent = probedAt is { } last && Stopwatch.GetElapsedTime(last) < s_interval;
             try
             {
-                if (isAlone) await RequireNoSuccessorAsync(cluster, self, stop);
+                await RequireNoSuccessorAsync(asked, cluster, self, stop);
+                if (isRecent && !isScheduled && _missingSince is null) continue;
                 await ProbeAsync(cluster, self, stop);
                 probedAt = Stopwatch.GetTimestamp();
             }
@@ -95,9 +102,10 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
     /// members then no longer dial this one, so it asks them.
     /// </summary>
     /// <exception cref="ClonedDirectoryException">A clone has taken over.</exception>
-    private async Task RequireNoSuccessorAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
+    private async Task RequireNoSuccessorAsync(
+        List<ClusterMember> asked, ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
-        foreach (var other in cluster.Topology.Members.Where(member => member.Id != self.Id))
+        foreach (var other in asked)
         {
             try
             {

@@ -3,6 +3,7 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -16,7 +17,7 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// </summary>
 internal sealed class CloneAdmission(NodeLifecycle lifecycle, IPlatform platform, string directory, OriginFile found, ILogger log) : IDisposable
 {
-    private static readonly TimeSpan s_askEvery = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stop = new();
@@ -50,10 +51,14 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IPlatform platform
         }
     }
 
-    /// <summary>Asks the other members again and again, as long as this node waits.</summary>
+    /// <summary>
+    /// Asks the other members again and again, as long as this node waits. A verdict needs the answers of all. So while
+    /// it stays the same, the pauses grow until the node sends four requests a second on average.
+    /// </summary>
     public async Task AskAsync(KvNode node)
     {
         var stop = _stop.Token;
+        var backoff = new Backoff(s_firstPause, s_firstPause * (node.Topology.Members.Length - 1));
         for (var told = ""; !stop.IsCancellationRequested && IsPending && lifecycle.Node == node;)
         {
             string reason;
@@ -75,8 +80,9 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IPlatform platform
             }
 
             if (reason != told) log.LogWarning("this node runs on a cloned directory, and waits to be admitted. {Advice}", OldCopy.Admit(reason));
+            if (reason != told) backoff.Reset();
             told = reason;
-            await platform.DelayAsync(s_askEvery, stop);
+            await platform.DelayAsync(backoff.Next(), stop);
         }
     }
 

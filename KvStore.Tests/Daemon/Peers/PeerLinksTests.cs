@@ -78,6 +78,17 @@ public sealed class PeerLinksTests
         Eventually.Holds(() => AreLinked([nodes[0], nodes[1], moved]));
     }
 
+    [Test]
+    public void A_peer_that_refuses_is_dialled_on_the_control_lane_alone()
+    {
+        Node[] nodes = [Make(1), Make(2), Make(3)];
+        var topology = Topology.Form(1, 16, [.. nodes.Select(node => node.Member)]);
+        nodes[2].Start(Topology.Form(2, 16, [.. nodes.Select(node => node.Member)]));
+        nodes[0].Start(topology);
+        Eventually.Holds(() => nodes[2].Refused >= 3);
+        nodes[2].DialledLanes.ShouldAllBe(lane => lane == PeerLane.Control);
+    }
+
     private Node Make(int id)
     {
         var node = new Node(id);
@@ -116,6 +127,8 @@ public sealed class PeerLinksTests
         public List<(NodeId, PeerLane)> Up => [.. _connections.Where(lane => lane.Value > 0).Select(lane => lane.Key)];
 
         public ConcurrentDictionary<(NodeId From, ulong RequestId), bool> Heard { get; } = [];
+
+        public ConcurrentQueue<PeerLane> DialledLanes { get; } = [];
 
         /// <summary>How often a lane came up.</summary>
         public int Ups => _ups;
@@ -166,7 +179,9 @@ public sealed class PeerLinksTests
             await FrameReceiver.RunAsync(connection, (in Frame frame) =>
             {
                 using var body = FrameBody.Open(frame);
-                peer = Links.Accept(connection, Hello.Decode(body.Span));
+                var hello = Hello.Decode(body.Span);
+                DialledLanes.Enqueue((PeerLane)hello.Lane);
+                peer = Links.Accept(connection, hello);
                 return false;
             });
             if (peer is not null)
