@@ -47,6 +47,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
             if (lifecycle.Cluster is not { } cluster || cluster.Topology.Find(lifecycle.Self) is not { } self) continue;
+            if (lifecycle.IsNewMember) continue;
             var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };
             var asked = _successorProbes.NextRound(isAlone ? cluster.Topology.Members.Remove(self) : []);
             var isScheduled = _ownAddressProbes.NextRound(isAlone ? [self] : []).Count > 0;

@@ -36,6 +36,8 @@ internal sealed class NodeLifecycle : IDisposable
 
     private const string WhatToDo = "'A recover by mistake' in docs/operations.md says what to do";
 
+    private const long NewMemberNs = 5_000_000_000;
+
     private readonly string _name;
     private readonly IPlatform _platform;
     private readonly INodeRunner _runner;
@@ -49,6 +51,7 @@ internal sealed class NodeLifecycle : IDisposable
     private volatile Status _status = new(LifecycleState.Unjoined);
     private Rejoin? _rejoin;
     private KvNode? _begun;
+    private long _newUntilNs;
 
     /// <summary>Reads the data directory, which this process must have locked.</summary>
     /// <exception cref="DiskException">The directory cannot be read or written.</exception>
@@ -69,6 +72,12 @@ internal sealed class NodeLifecycle : IDisposable
 
     /// <summary>Whether the node runs on a cloned directory, and must not talk to its peers yet.</summary>
     public bool AwaitsAdmission => _clone.IsPending;
+
+    /// <summary>
+    /// Whether this node has just got its cluster file. Its key, address and topology are current, so its periodic
+    /// probes wait, and leave the processors to the peer links.
+    /// </summary>
+    public bool IsNewMember => _platform.Clock.BootTimeNs < Volatile.Read(ref _newUntilNs);
 
     /// <summary>None while this node is not a member of a cluster.</summary>
     public NodeId Self { get; private set; }
@@ -166,6 +175,7 @@ internal sealed class NodeLifecycle : IDisposable
         try
         {
             var cluster = await waiting;
+            Volatile.Write(ref _newUntilNs, _platform.Clock.BootTimeNs + NewMemberNs);
             lock (_store)
             {
                 _directory.Join(cluster);

@@ -26,7 +26,8 @@ internal sealed class SilentMemberCheck(NodeLifecycle lifecycle, IPlatform platf
         var stop = _stop.Token;
         while (!stop.IsCancellationRequested)
         {
-            if (lifecycle is { Node: { } node, Cluster: { } cluster }) await RunRoundAsync(node, cluster, stop);
+            if (lifecycle is { Node: { } node, Cluster: { } cluster, IsNewMember: false })
+                await RunRoundAsync(node, cluster, stop);
             await platform.DelayAsync(WholeSeconds.UntilNext, stop);
         }
     }
