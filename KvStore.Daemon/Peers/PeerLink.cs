@@ -10,6 +10,7 @@ internal sealed class PeerLink : IDisposable
     private readonly FrameConnection?[] _lanes = new FrameConnection?[(int)PeerLane.Bulk + 1];
     private readonly CancellationTokenSource _end;
     private volatile TaskCompletionSource _controlOpened = NewSignal();
+    private long _controlSetAtMs;
 
     /// <param name="member">The other member.</param>
     /// <param name="stop">Cancels all links.</param>
@@ -41,10 +42,15 @@ internal sealed class PeerLink : IDisposable
         {
             Volatile.Write(ref _lanes[(int)lane], value);
             if (lane != PeerLane.Control) return;
+            Volatile.Write(ref _controlSetAtMs, Environment.TickCount64);
             if (value is not null) _controlOpened.TrySetResult();
             else if (_controlOpened.Task.IsCompleted) _controlOpened = NewSignal();
         }
     }
+
+    /// <summary>Whether the connection of the control lane has received anything since its handshake.</summary>
+    public bool IsHeard =>
+        Environment.TickCount64 - Volatile.Read(ref _controlSetAtMs) > this[PeerLane.Control]?.SilentMs;
 
     /// <summary>Completes when the control lane has a connection.</summary>
     public Task ControlOpened => _controlOpened.Task;

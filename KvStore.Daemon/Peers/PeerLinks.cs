@@ -214,7 +214,10 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         foreach (var link in _links.Values)
         {
             var control = link[PeerLane.Control];
-            var isSilent = control?.SilentMs > silenceMs;
+
+            // A peer sends nothing before it has admitted this node, and its probe for that may take a while.
+            var admissionMs = link.IsHeard ? 0 : timeouts.Handshake.TotalMilliseconds;
+            var isSilent = control?.SilentMs > silenceMs + admissionMs;
             foreach (var connection in link.Connections)
                 if (isSilent || (connection != control && connection.StalledMs() > Limits.StalledConnectionMs)) connection.Dispose();
         }
@@ -273,13 +276,18 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
                 var links = _links;
                 var silent = links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null);
                 foreach (var member in schedule.NextRound(silent.Select(link => link.Member)))
-                    _ = TryDialAsync(links[member.Id], lane: null);
+                    _ = ProbeAsync(links[member.Id]);
                 await Task.Delay(WholeSeconds.UntilNext, _stop.Token);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
         {
             // The node stops.
+        }
+
+        async Task ProbeAsync(PeerLink link)
+        {
+            if (await TryDialAsync(link, lane: null) is null) schedule.OnAnswered();
         }
     }
 

@@ -111,6 +111,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             try
             {
                 var topology = await _members.TopologyAsync(other.Address, _members.Timeouts.Probe, cluster, stop);
+                _successorProbes.OnAnswered();
                 if (topology.Version <= cluster.Topology.Version) continue;
                 if (topology.Members.FirstOrDefault(member => member.Node == self.Id.Value) is not { } known || known.Address == self.Address) continue;
                 var boot = await _members.BootAtAsync(known.Address, self.Incarnation, cluster, lifecycle.Identity, stop);

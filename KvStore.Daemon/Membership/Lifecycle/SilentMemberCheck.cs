@@ -36,7 +36,8 @@ internal sealed class SilentMemberCheck(NodeLifecycle lifecycle, IPlatform platf
     {
         Report();
         var hello = MemberClient.HelloOf(lifecycle.Identity);
-        await foreach (var (member, finding) in _probes.RunRoundAsync(cluster, hello, IsSilent, stop))
+        var round = _probes.RunRoundAsync(cluster, hello, IsSilent, checksKeys: () => !node.ReachesMajority, stop);
+        await foreach (var (member, finding) in round)
         {
             _findings[member.Id] = finding;
             Report();

@@ -39,8 +39,9 @@ internal sealed class SilentMemberProbes(MemberClient members, Func<TimeSpan, Ca
 
     /// <summary>Probes the members that are due. A slow address does not delay the findings at the others.</summary>
     /// <param name="hello">The handshake of this process.</param>
+    /// <param name="checksKeys">False while this node reaches a majority, which then has its key.</param>
     public async IAsyncEnumerable<(ClusterMember Member, ProbeFinding Finding)> RunRoundAsync(
-        ClusterFile cluster, Hello hello, Func<ClusterMember, bool> isSilent,
+        ClusterFile cluster, Hello hello, Func<ClusterMember, bool> isSilent, Func<bool> checksKeys,
         [EnumeratorCancellation] CancellationToken stop)
     {
         var due = _schedule.NextRound(cluster.Topology.Members.Where(isSilent));
@@ -49,6 +50,7 @@ internal sealed class SilentMemberProbes(MemberClient members, Func<TimeSpan, Ca
             var (member, ack) = await probe;
             if (!isSilent(member)) continue;
             var suspicion = SuspicionOf(ack, member, cluster.Topology);
+            if (suspicion == ProbeFinding.OtherKey && !checksKeys()) suspicion = ProbeFinding.None;
             if (suspicion == ProbeFinding.None || cluster.Handshake is not { } credentials)
             {
                 yield return (member, suspicion);

@@ -74,6 +74,13 @@ public sealed class SilentMemberProbesTests
     }
 
     [Test]
+    public async Task A_node_with_a_majority_checks_no_keys()
+    {
+        (await Round(checksKeys: false).ToListAsync()).ShouldBe(Enumerable.Repeat(ProbeFinding.None, 8));
+        Handshakes.ShouldBe(0);
+    }
+
+    [Test]
     public async Task A_wiped_node_costs_no_handshake()
     {
         _answer = (_, _) => Task.FromResult(new HelloAck { Incarnation = 5 });
@@ -94,11 +101,11 @@ public sealed class SilentMemberProbesTests
     private static HelloAck AckAt(string address) =>
         new() { ClusterId = 1, Incarnation = s_members.Single(member => member.Address == address).Incarnation };
 
-    private IAsyncEnumerable<ProbeFinding> Round(bool isSecured = true)
+    private IAsyncEnumerable<ProbeFinding> Round(bool isSecured = true, bool checksKeys = true)
     {
         var secret = Enumerable.Repeat((byte)1, ClusterFile.SecretBytes).ToArray();
         var cluster = new ClusterFile(Topology.Form(1, 16, s_members, isSecured), secret);
-        return _probes.RunRoundAsync(cluster, new Hello(), _silent.Contains, CancellationToken.None)
+        return _probes.RunRoundAsync(cluster, new Hello(), _silent.Contains, () => checksKeys, CancellationToken.None)
             .Select(result => result.Finding);
     }
 }

@@ -37,6 +37,23 @@ public sealed class ProbeScheduleTests
     }
 
     [Test]
+    public void Answers_slow_the_whole_check_until_all_members_were_reached()
+    {
+        var members = Enumerable.Range(1, 30).Select(SimCluster.Member).ToArray();
+        var schedule = new ProbeSchedule(1);
+        Enumerable.Range(0, 24).Where(_ => IsAnswered()).ToList().ShouldBe([0, 1, 3, 7, 15, 23]);
+        schedule.NextRound([]);
+        IsAnswered().ShouldBeTrue();
+
+        bool IsAnswered()
+        {
+            if (schedule.NextRound(members).Count == 0) return false;
+            schedule.OnAnswered();
+            return true;
+        }
+    }
+
+    [Test]
     public void A_backoff_doubles_up_to_its_limit_until_it_is_reset()
     {
         var backoff = new Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5));
