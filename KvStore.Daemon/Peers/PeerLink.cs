@@ -49,8 +49,7 @@ internal sealed class PeerLink : IDisposable
     }
 
     /// <summary>Whether the connection of the control lane has received anything since its handshake.</summary>
-    public bool IsHeard =>
-        Environment.TickCount64 - Volatile.Read(ref _controlSetAtMs) > this[PeerLane.Control]?.SilentMs;
+    public bool IsHeard => this[PeerLane.Control]?.LastReceivedMs > Volatile.Read(ref _controlSetAtMs);
 
     /// <summary>Completes when the control lane has a connection.</summary>
     public Task ControlOpened => _controlOpened.Task;

@@ -16,7 +16,7 @@ public sealed class SilentMemberProbesTests
 {
     private static readonly ClusterMember[] s_members = [.. Enumerable.Range(1, 9).Select(SimCluster.Member)];
 
-    private readonly HashSet<ClusterMember> _silent = [.. s_members[1..]];
+    private readonly HashSet<string> _silent = [.. s_members[1..].Select(member => member.Name)];
     private readonly ScriptedProbes _transport;
     private readonly SilentMemberProbes _probes;
     private Func<string, bool, Task<HelloAck>> _answer = (address, _) => Task.FromResult(AckAt(address));
@@ -105,7 +105,9 @@ public sealed class SilentMemberProbesTests
     {
         var secret = Enumerable.Repeat((byte)1, ClusterFile.SecretBytes).ToArray();
         var cluster = new ClusterFile(Topology.Form(1, 16, s_members, isSecured), secret);
-        return _probes.RunRoundAsync(cluster, new Hello(), _silent.Contains, () => checksKeys, CancellationToken.None)
+        return _probes.RunRoundAsync(cluster, new Hello(), IsSilent, () => checksKeys, CancellationToken.None)
             .Select(result => result.Finding);
+
+        bool IsSilent(ClusterMember member) => _silent.Contains(member.Name);
     }
 }

@@ -89,6 +89,24 @@ public sealed class PeerLinksTests
         nodes[2].DialledLanes.ShouldAllBe(lane => lane == PeerLane.Control);
     }
 
+    [Test]
+    public void A_link_is_not_closed_as_silent_while_the_peer_may_still_be_admitting_this_node()
+    {
+        Node[] nodes = [Make(1), Make(2), Make(3)];
+        var topology = Topology.Form(1, 16, [.. nodes.Select(node => node.Member)]);
+        foreach (var node in nodes[1..]) node.Start(topology);
+        nodes[0].Start(topology, silenceMs: 1);
+        Eventually.Holds(() => AreLinked(nodes));
+
+        // The second node is heard, falls silent, and is redialled. The third has not sent anything yet.
+        Eventually.Holds(() => SendHeartbeat() && nodes[0].Heard.Count >= 3);
+        Eventually.Holds(() => nodes[1].Ups >= 9);
+        nodes[2].Ups.ShouldBe(6);
+
+        bool SendHeartbeat() => nodes[1].Links.TrySend(
+            nodes[0].Member.Id, PeerLane.Control, PeerFrame.Heartbeat, (ulong)Environment.TickCount64, default);
+    }
+
     private Node Make(int id)
     {
         var node = new Node(id);
@@ -136,9 +154,11 @@ public sealed class PeerLinksTests
         /// <summary>Calls of strangers.</summary>
         public int Refused => _refused;
 
-        public void Start(Topology topology)
+        public void Start(Topology topology, int silenceMs = 60_000)
         {
-            _links = new PeerLinks(Member.Id, new NodeIdentity(Member.Incarnation, 1), FileOf(topology), _loops, NullLogger.Instance, silenceMs: 60_000);
+            _links = new PeerLinks(
+                Member.Id, new NodeIdentity(Member.Incarnation, 1), FileOf(topology), _loops, NullLogger.Instance,
+                silenceMs, new PeerTimeouts(10_000));
             _links.Attach(this);
             _ = AcceptLoop.RunAsync(_listener, socket => _ = ServeAsync(new FrameConnection(socket, _loops.Serve)), NullLogger.Instance, _stop.Token);
             _links.Start();
