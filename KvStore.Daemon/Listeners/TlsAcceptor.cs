@@ -10,7 +10,9 @@ namespace KvStore.Daemon.Listeners;
 
 /// <summary>Runs the TLS handshakes of one listener, within the node's limits.</summary>
 /// <param name="log">Receives each failed handshake. The node's log limits their rate.</param>
-internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler, ILogger log) : IDisposable
+/// <param name="priority">Null for a listener that serves no peers. The acceptor owns it.</param>
+internal sealed class TlsAcceptor(
+    ConnectionLimits limits, IScheduler scheduler, ILogger log, PriorityHandshakes? priority = null) : IDisposable
 {
     private readonly TlsHandshakePool _pool = new(scheduler, TlsHandshakePool.DefaultThreads);
 
@@ -23,6 +25,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
     {
         var (host, isMember) = limits.Handshakes.CallerAt(remote);
         if (!limits.Handshakes.TryBeginTls(counted, host, remote.Address.ToString())) return null;
+        var pool = priority?.TryTake() ?? _pool;
         using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
         try
         {
@@ -39,8 +42,12 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
             return null;
         }
 
-        Task TurnAsync() => _pool.TurnAsync(remote, isMember, isClosed);
+        Task TurnAsync() => pool.TurnAsync(remote, isMember, isClosed);
     }
 
-    public void Dispose() => _pool.Dispose();
+    public void Dispose()
+    {
+        priority?.Dispose();
+        _pool.Dispose();
+    }
 }

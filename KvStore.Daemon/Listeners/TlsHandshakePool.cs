@@ -9,9 +9,10 @@ namespace KvStore.Daemon.Listeners;
 /// queued fairly. A host that floods the node delays the handshake of another host by only one of its own.
 /// </summary>
 /// <param name="threads">The number of threads.</param>
-internal sealed class TlsHandshakePool(IScheduler scheduler, int threads) : IDisposable
+/// <param name="inBackground">False only for <see cref="PriorityHandshakes"/>.</param>
+internal sealed class TlsHandshakePool(IScheduler scheduler, int threads, bool inBackground = true) : IDisposable
 {
-    private readonly WorkerPool _pool = new(scheduler, "tls", threads, inBackground: true);
+    private readonly WorkerPool _pool = new(scheduler, inBackground ? "tls" : "tls-first", threads, inBackground);
 
     public static int DefaultThreads => Math.Clamp(Environment.ProcessorCount / 2, 1, 8);
 

@@ -1,4 +1,5 @@
 using System.Net;
+using KvStore.Core.Io;
 using KvStore.Daemon.Listeners;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
@@ -45,11 +46,30 @@ public sealed class TlsHandshakePoolTests
         turn.IsCanceled.ShouldBeTrue();
     }
 
+    [Test]
+    public void A_flood_gets_only_the_quota_of_handshakes_at_normal_priority()
+    {
+        var clock = new SetClock();
+        using var priority = new PriorityHandshakes(_scheduler, clock);
+        Flood().ShouldBe(HandshakeRateLimit.Burst);
+        clock.BootTimeNs += 1_000_000_000;
+        Flood().ShouldBe(HandshakeRateLimit.PerSecond);
+
+        int Flood() => Enumerable.Range(0, 1_000).Count(_ => priority.TryTake() is not null);
+    }
+
     private Task TurnOf(string host, bool isMember) =>
         _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Parse(host), 50_000), isMember, () => false);
 
     private void RunUntil(Task turn)
     {
         while (!turn.IsCompleted) _scheduler.RunOne().ShouldBeTrue();
+    }
+
+    private sealed class SetClock : IClock
+    {
+        public long BootTimeNs { get; set; }
+
+        public long WallMs => 0;
     }
 }
