@@ -222,24 +222,14 @@ public sealed class PartitionStore : IRecordWriter
     /// <summary>Reports corruption that a reader of pinned records has met.</summary>
     public void Report(Io.CorruptionException corruption) => _engine.OnCorruption(corruption, Id);
 
-    /// <summary>
-    /// About how many bytes the partition takes, in memory and in tables. If a table may hold several partitions of this node, each counts for an equal part
-    /// of it. Any thread.
-    /// </summary>
+    /// <summary>About how many bytes the records in memory and in tables take. It reads no disk. Any thread.</summary>
     public long EstimateBytes()
     {
         var view = AcquireView();
         try
         {
-            var bytes = view.Active.Bytes + view.Frozen.Sum(table => table.Bytes);
-            foreach (var table in view.Tables.Tables)
-            {
-                var first = StorageKey.PartitionOf(table.Info.Smallest).Value;
-                var last = StorageKey.PartitionOf(table.Info.Largest).Value;
-                if (Id.Value >= first && Id.Value <= last) bytes += table.Info.Bytes / Math.Max(1, _engine.CountBetween(first, last));
-            }
-
-            return bytes;
+            var inMemory = view.Active.RecordBytes + view.Frozen.Sum(table => table.RecordBytes);
+            return inMemory + view.Tables.Totals(_engine).Of(Id, view.Generation);
         }
         finally
         {

@@ -18,6 +18,7 @@ internal sealed class TableVersion
 
     private readonly TableFile[][] _levels;
     private int _references = 1;
+    private volatile PartitionTotals? _totals;
 
     /// <param name="levels">Sorted as described.</param>
     public TableVersion(TableFile[][] levels)
@@ -35,6 +36,10 @@ internal sealed class TableVersion
     public TableFile[] Level(int level) => _levels[level];
 
     public long LevelBytes(int level) => _levels[level].Sum(table => table.Info.Bytes);
+
+    /// <summary>The tables are added up only when one has changed. Any thread.</summary>
+    public PartitionTotals Totals(StorageEngine engine) =>
+        _totals is { IsOutdated: false } known ? known : _totals = new PartitionTotals(Tables, engine.CountBetween);
 
     /// <summary>The same without the tables that hold nothing of one generation between two keys (both inclusive). While the caller owns a reference.</summary>
     public TableVersion Within(byte[] smallest, byte[] largest) => new([.. Enumerable.Range(0, LevelCount).Select(level => Holding(level, smallest, largest))]);

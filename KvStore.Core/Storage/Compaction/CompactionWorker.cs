@@ -17,6 +17,7 @@ internal sealed class CompactionWorker : IWorkItem
     private readonly TableTree _tree;
     private readonly CompactionPicker _picker;
     private readonly DeadData _deadData;
+    private readonly ShareReader _shares;
     private readonly CorruptTables _corrupt;
     private readonly RateLimiter _limiter;
     private readonly IScheduler _scheduler;
@@ -42,6 +43,7 @@ internal sealed class CompactionWorker : IWorkItem
         _picker = picker;
         _corrupt = corrupt;
         _deadData = new DeadData(tree, edit => engine.Commit(edit, engine.UseTables), OnCorruption);
+        _shares = new ShareReader(tree);
         _limiter = limiter;
         _scheduler = scheduler;
         _lane = scheduler.CreateLane(laneName, inBackground: true);
@@ -75,7 +77,9 @@ internal sealed class CompactionWorker : IWorkItem
     public void Execute()
     {
         lock (_lock) _isPosted = false;
-        if (_isClosed || _engine.HasFailed || !Advance(out var pauseNs)) return;
+        if (_isClosed || _engine.HasFailed) return;
+        var hasRead = _shares.ReadNext();
+        if (!Advance(out var pauseNs) && !hasRead) return;
         if (pauseNs == 0) Wake();
         else Pause(pauseNs);
     }

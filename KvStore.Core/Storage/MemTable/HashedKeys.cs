@@ -41,6 +41,8 @@ internal sealed unsafe class HashedKeys
         Words(_directory)[0] = Create(FirstBits);
     }
 
+    public int Count => _count;
+
     /// <summary>The key that came last. <see cref="MemKey.Before"/> leads to all others.</summary>
     public MemKey* Last => (MemKey*)Volatile.Read(ref _last);
 

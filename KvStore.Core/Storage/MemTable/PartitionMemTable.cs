@@ -8,6 +8,9 @@ namespace KvStore.Core.Storage.MemTable;
 /// </summary>
 internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState state)
 {
+    /// <summary>About what a table stores of a record besides its key and value.</summary>
+    private const int HeaderBytes = 16;
+
     private readonly AppliedCell _published = Filled(state);
     private Arena? _arena;
     private HashedKeys? _keys;
@@ -15,6 +18,8 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
     // The keys of the system records.
     private HashedKeys? _systemKeys;
     private int _references = 1;
+    private long _puts;
+    private long _putBytes;
 
     /// <summary>The last entry that readers see.</summary>
     public AppliedCell Published => _published;
@@ -29,12 +34,18 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
     /// <summary>Bytes of memory taken.</summary>
     public long Bytes => _arena?.Bytes ?? 0;
 
+    /// <summary>About how large the newest records of all keys are, if each is as large as the average put.</summary>
+    public long RecordBytes =>
+        ((_putBytes / Math.Max(1, _puts)) + HeaderBytes) * ((_keys?.Count ?? 0) + (_systemKeys?.Count ?? 0));
+
     /// <summary>Writer only. The records of a key come in the order of their indexes. If two have the same, the later one counts.</summary>
     public void Put(LogIndex index, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info, byte space = StorageKey.UserSpace)
     {
         ref var keys = ref space == StorageKey.UserSpace ? ref _keys : ref _systemKeys;
         if (keys is null) Volatile.Write(ref keys, new HashedKeys(OwnArena));
         keys.Put(index.Value, key, value, info);
+        _puts++;
+        _putBytes += key.Length + value.Length;
         LastIndex = LogIndex.Max(LastIndex, index);
     }
 

@@ -16,6 +16,7 @@ internal sealed class TableFile(
     private IReadOnlyList<TableSection>? _sections;
     private int _references;
     private bool _isKept;
+    private bool _areSharesClaimed;
 
     public TableInfo Info { get; } = info;
 
@@ -44,6 +45,9 @@ internal sealed class TableFile(
     /// <summary>How long the table was left alone after the last examination, in nanoseconds. 0 if there was none.</summary>
     public long QuarantineNs { get; set; }
 
+    /// <summary>How much of the file each partition has. Null until <see cref="ReadShares"/> has succeeded.</summary>
+    public TableShare[]? Shares { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     /// <summary>The open table.</summary>
     /// <exception cref="CorruptionException">It is missing or corrupt.</exception>
     public TableReader Reader => Volatile.Read(ref _reader) ?? OpenReader();
@@ -70,6 +74,16 @@ internal sealed class TableFile(
         using (var cached = TableReader.Open(fs, Path, Info, cache)) cached.DropCachedFrame();
         using var reader = TableReader.Open(fs, Path, Info, cache);
         return reader.CheckFrame();
+    }
+
+    /// <summary>True for the first caller, who then calls <see cref="ReadShares"/>.</summary>
+    public bool TryClaimShares() => !Interlocked.Exchange(ref _areSharesClaimed, true);
+
+    /// <summary>Reads the disk, and leaves the file closed.</summary>
+    public void ReadShares()
+    {
+        using var reader = TableReader.Open(fs, Path, Info, cache);
+        Shares = TableShares.Read(reader, Info.Bytes);
     }
 
     public void AddReference() => Interlocked.Increment(ref _references);

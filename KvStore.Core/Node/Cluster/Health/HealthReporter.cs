@@ -132,6 +132,7 @@ internal sealed class HealthReporter(
             AwaitsRestart = context.AwaitsRestart,
             AwaitedMembers = Volatile.Read(ref _awaitedMembers),
             RepairNotes = RepairNotes,
+            Sizes = [.. replicaMap.All.Where(held => held.Status.Role == RaftRole.Leader).Select(SizeOf)],
             Name = self.Name,
             Address = self.Address,
             Zone = self.Zone,
@@ -232,6 +233,8 @@ internal sealed class HealthReporter(
             && group.Voters.Any(voter => voter.Node == context.Self)) return false;
         return _health?.IsFullyReplicated(partition.Value) != true || _health.Topology.Version != context.Topology.Version;
     }
+
+    private static PartitionSize SizeOf(LocalReplica held) => new(held.Id.Value, (ulong)held.Store.EstimateBytes());
 
     private UsageReport Usage()
     {
