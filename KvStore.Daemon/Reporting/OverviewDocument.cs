@@ -48,6 +48,7 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         if (Cluster is null) document.Json.WriteNullValue();
         else Append(document, StatusDocument.Json(Cluster));
         document.Texts("remarks", Cluster is null ? [] : StatusDocument.RemarksWorstFirst(Cluster));
+        document.List("voter_sets", Cluster?.Survival.VoterSets ?? [], WriteVoters);
         document.Json.WriteStartArray("changes");
         if (Cluster is not null)
             foreach (var operation in StatusDocument.OpenOperations(Cluster))
@@ -81,6 +82,12 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
             new("obstacle", Shape.Text.OrNull(), "why the node cannot report the cluster's status; null if it can"),
             new("status", Shape.Part(StatusDocument.Schema, StatusDocument.Fields()).OrNull(), "the cluster's status"),
             new("remarks", Shape.List(Shape.Text), "notes and advice for the operator, as in 'kvctl cluster status', most severe first"),
+            new(
+                "voter_sets",
+                Shape.List(Shape.Object(
+                    new Field("voters", Shape.List(Shape.List(Shape.Wide)), "node IDs; two lists in joint consensus"),
+                    new Field("partitions", Shape.Integer, "how many partitions have these voters"))),
+                "the present voters of all partitions; a write needs a majority of each list"),
             new("changes", Shape.List(Shape.Part(OperationDocument.Schema, OperationDocument.Fields())), "operations in progress"),
             new(
                 "history", Shape.Object([.. s_lines.Select(line => new Field(line.Name, Shape.List(Shape.Integer.OrNull()), line.Meaning))]),
@@ -94,6 +101,20 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
                     new Field("text", Shape.Text, "human-readable description"))),
                 "recent events, newest first; a restart of this node forgets all but operations"),
         ]);
+
+    private static void WriteVoters(DocumentWriter item, VoterSet set)
+    {
+        item.Json.WriteStartArray("voters");
+        foreach (var half in set.Halves)
+        {
+            item.Json.WriteStartArray();
+            foreach (var node in half) item.Json.WriteStringValue($"{node}");
+            item.Json.WriteEndArray();
+        }
+
+        item.Json.WriteEndArray();
+        item.Number("partitions", set.Partitions);
+    }
 
     private static string WordOf(ClusterEventKind kind) => kind.ToString().ToLowerInvariant();
 

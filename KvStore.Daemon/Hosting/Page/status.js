@@ -4,9 +4,9 @@ import { $, make, prose, show } from './dom.js';
 import { pause } from './follow.js';
 import { clock, count, duration, moment, shortMoment, size } from './format.js';
 import { drawGraphs } from './graphs.js';
+import { drawLayout } from './layout.js';
+import { levels, severityOf } from './nodes.js';
 import { drawActivity } from './usage.js';
-
-const levels = ['healthy', 'degraded', 'critical'];
 
 const drawHealth = ({ status, obstacle, remarks, node }) => {
   const level = status?.health ?? 'unknown';
@@ -14,6 +14,7 @@ const drawHealth = ({ status, obstacle, remarks, node }) => {
   document.title = `${level}: kvd on ${node}`;
   show($('level'), level);
   show($('sentence'), `: ${status?.sentence ?? obstacle}.`);
+  show($('survives'), ...prose(status?.survival.sentence ?? ''));
   show($('remarks'), ...remarks.map(remark => make('li', {}, ...prose(remark))));
   const ink = getComputedStyle($('health')).getPropertyValue('--level');
   const icon = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="${ink}"/></svg>`;
@@ -47,10 +48,6 @@ const columns = [
   ['Free', node => size(node.free_bytes)], ['Clock skew', node => duration(Math.abs(node.skew_ms) * 1000)], ['Watchers', node => count(node.watchers)],
   ['Leases', node => count(node.leases)],
 ];
-
-/** An index of `levels`. The nodes that take no part in the cluster have the highest. */
-const severityOf = ({ state }) =>
-  ['up', 'balancing'].includes(state) ? 0 : ['down', 'stranger', 'cut_off', 'standing_still', 'forgetful'].includes(state) ? 2 : 1;
 
 const rowOf = node => make(
   'tr', { role: 'row', class: levels[severityOf(node)] },
@@ -91,6 +88,8 @@ const trim = answer => {
   return answer;
 };
 
+const parts = [drawHealth, drawPast, drawSnapshot, drawGraphs, drawLayout, drawNodes, drawChanges, drawEvents];
+
 let heard = null;
 
 const poll = async signal => {
@@ -100,7 +99,7 @@ const poll = async signal => {
     if (answer) {
       heard = { node: answer.node, time: clock(Date.now()) };
       trim(answer);
-      for (const draw of [drawHealth, drawPast, drawSnapshot, drawGraphs, drawNodes, drawChanges, drawEvents]) draw(answer);
+      for (const draw of parts) draw(answer);
       show($('updated'), `As ${heard.node} saw it at ${heard.time}`);
     } else {
       const cause = heard ? `No answer from ${heard.node} since ${heard.time}. What you see is from then.` : 'This node does not answer.';

@@ -8,6 +8,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Protocol.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
@@ -25,6 +26,7 @@ public sealed class StatusPageTests
         ["moving"] = HealthSamples.Moving,
         ["quarantined"] = HealthSamples.StandingStill,
         ["lagging"] = HealthSamples.CatchingUp,
+        ["thirty"] = Reported.HealthOf(Reported.Cluster(string.Concat(Enumerable.Repeat("abc", 10)), "n4")),
     };
 
     private static readonly Lazy<Chromium> s_browser = new(() => new Chromium());
@@ -43,6 +45,8 @@ public sealed class StatusPageTests
     {
         var cluster = s_clusters[name];
         await tab.ShowsAsync("h1", $"{cluster.Word}: {cluster.Sentence}.");
+        await tab.ShowsAsync("#survives", Unquoted(cluster.Survival.Sentence));
+        (await tab.TextsAsync(".node")).Length.ShouldBe(cluster.Members.Count);
         (await tab.TextsAsync("tbody b")).ShouldBe(cluster.Members.Select(member => member.Member.Name), ignoreOrder: true);
 
         // A command has an element of its own in place of quotation marks.
@@ -56,6 +60,47 @@ public sealed class StatusPageTests
 
     [Test]
     [Slow]
+    public Task Selected_nodes_and_zones_show_what_their_loss_would_stop()
+    {
+        var cluster = Reported.HealthOf(Reported.Cluster("abcabcabc"));
+        var stopped = StopSafety.Of(cluster, [1, 2]).WithoutMajority;
+        return VisitAsync(() => Overview(Volatile.Read(ref cluster)), async tab =>
+        {
+            await tab.ShowsAsync(".zone:first-child b", "Zone a", "n1", "n4", "n7");
+            await tab.MentionsAsync(".node", $" primaries, {stopped} replicas");
+            await tab.ClickAsync(".node", "n1");
+            await tab.ShowsAsync("#verdict", "Without n1, every partition would take strong writes.");
+            await tab.ShowsAsync(".node:has(.needed) b", "n2", "n3");
+            await tab.ClickAsync(".node", "n2");
+            await tab.MentionsAsync("#verdict", $"Without n1 and n2, {stopped} of 128 partitions would refuse");
+            await tab.ClickAsync(".node", "n3");
+            await tab.MentionsAsync("#verdict", $"{stopped} would have no replica left.");
+
+            await tab.PressAsync("Escape");
+            await tab.MentionsAsync("#verdict", "Select nodes");
+            await tab.ClickAsync(".zone-title", "Zone b");
+            await tab.ShowsAsync("#verdict", "Without zone b, every partition would take strong writes.");
+
+            // The selection and the focus outlast a refresh.
+            Volatile.Write(ref cluster, Reported.HealthOf(Reported.Cluster("abcabcabc", "n1")));
+            await tab.MentionsAsync("#verdict", $"Without zone b, {stopped} of 128 partitions would refuse");
+            await tab.PressAsync("Tab");
+            await tab.PressAsync("Enter");
+            await tab.ShowsAsync("#verdict", "Without n5 and n8, every partition would take strong writes.");
+        });
+    }
+
+    [Test]
+    [Slow]
+    public Task No_loss_is_called_safe_while_voters_are_not_reported() =>
+        VisitAsync(() => Overview(HealthSamples.Electing), async tab =>
+        {
+            await tab.ClickAsync(".node", "n1");
+            await tab.MentionsAsync("#verdict", "is not known");
+        });
+
+    [Test]
+    [Slow]
     public Task A_dead_node_comes_first_and_has_its_own_colour()
     {
         var topology = Samples.Topology(Liveness.Down) with { IsPaused = true };
@@ -66,7 +111,8 @@ public sealed class StatusPageTests
         {
             await tab.ShowsAsync("tbody b", "n3", "n1", "n2");
             (await tab.TextsAsync("#remarks li")).Select(remark => remark.Split(' ')[0]).ShouldBe(["n3", "n1", "Replica", "n1,"]);
-            (await tab.EvaluateAsync<string[]>("[...document.querySelectorAll('.badge')].map(badge => getComputedStyle(badge).backgroundColor)"))
+            (await tab.EvaluateAsync<string[]>(
+                    "[...document.querySelectorAll('td .badge')].map(it => getComputedStyle(it).backgroundColor)"))
                 .ShouldBeUnique();
         });
     }
@@ -106,6 +152,8 @@ public sealed class StatusPageTests
         return VisitAsync(() => Overview(cluster) with { Node = name, Events = [new(0, ClusterEventKind.Node, name)] }, async tab =>
         {
             await tab.MentionsAsync("h1", name);
+            await tab.ClickAsync(".zone-title", name);
+            await tab.MentionsAsync("#verdict", name);
             (await tab.EvaluateAsync<int>("document.images.length")).ShouldBe(0);
             (await tab.EvaluateAsync<string>("document.title")).ShouldBe($"{cluster.Word}: kvd on {name}");
         });
