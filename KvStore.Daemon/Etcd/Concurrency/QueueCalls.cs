@@ -29,8 +29,8 @@ internal sealed class QueueCalls(ByteString name)
     public static EtcdCall Leave(LeaderKey place) =>
         IfCreatedAt(place.Key, place.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = place.Key } });
 
-    /// <summary>Gives up a place, unless a later call has entered with its lease.</summary>
-    /// <param name="entered">The response to <see cref="Enter"/>.</param>
+    /// <summary>Gives up a place, unless another call has written its key since.</summary>
+    /// <param name="entered">The response to <see cref="Enter"/> or <see cref="Reclaim"/>.</param>
     public static EtcdCall Withdraw(TxnResponse entered)
     {
         var own = OwnIn(entered);
@@ -49,17 +49,19 @@ internal sealed class QueueCalls(ByteString name)
     /// <param name="value">Null leaves the value of an existing key as it is.</param>
     public EtcdCall Enter(long lease, ByteString? value)
     {
-        var key = KeyOf(lease);
-        var put = new PutRequest { Key = key, Lease = lease, Value = value ?? ByteString.Empty };
-        var call = IfCreatedAt(key, 0, new RequestOp { RequestPut = put });
-        call.Txn.Failure.Add(new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = value is null } });
-        RequestOp[] reads = [KeysOf(new RangeRequest { Key = key }), KeysOf(Owner)];
-        call.Txn.Success.Add(reads);
-        call.Txn.Failure.Add(reads);
+        var call = IfCreatedAt(KeyOf(lease), 0, WriteAndRead(lease, value ?? ByteString.Empty));
+        call.Txn.Failure.Add(WriteAndRead(lease, value));
         return call;
     }
 
-    /// <param name="entered">The response to <see cref="Enter"/>.</param>
+    /// <summary>As <see cref="Enter"/>, but the comparison fails if the place is lost.</summary>
+    public EtcdCall Reclaim(LeaderKey place, ByteString? value) =>
+        IfCreatedAt(place.Key, place.Rev, WriteAndRead(place.Lease, value));
+
+    /// <summary>Returns the caller's key from the response to a call for its place.</summary>
+    public static KeyValue OwnIn(TxnResponse response) => response.Responses[^2].ResponseRange.Kvs[0];
+
+    /// <param name="entered">The response to <see cref="Enter"/> or <see cref="Reclaim"/>.</param>
     public LeaderKey PlaceIn(TxnResponse entered, out bool isOwner)
     {
         var own = OwnIn(entered);
@@ -67,19 +69,25 @@ internal sealed class QueueCalls(ByteString name)
         return new LeaderKey { Name = name, Key = own.Key, Lease = own.Lease, Rev = own.CreateRevision };
     }
 
-    /// <summary>Reads the last key before a place. The comparison fails if the place is lost.</summary>
-    public EtcdCall ReadPredecessor(LeaderKey place) =>
-        IfCreatedAt(place.Key, place.Rev, KeysOf(new RangeRequest(Owner) { SortOrder = SortOrder.Descend, MaxCreateRevision = place.Rev - 1 }));
+    /// <summary>Reads a place's key and the last one before it. The comparison fails if the place is lost.</summary>
+    public EtcdCall ReadPredecessor(LeaderKey place) => IfCreatedAt(
+        place.Key, place.Rev, KeysOf(new RangeRequest { Key = place.Key }),
+        KeysOf(new RangeRequest(Owner) { SortOrder = SortOrder.Descend, MaxCreateRevision = place.Rev - 1 }));
 
     /// <param name="revision">0 stands for the absence of the key.</param>
-    private static EtcdCall IfCreatedAt(ByteString key, long revision, RequestOp then) => new()
+    private static EtcdCall IfCreatedAt(ByteString key, long revision, params RequestOp[] then) => new()
     {
         Txn = new TxnRequest { Compare = { new Compare { Key = key, Target = Compare.Types.Target.Create, CreateRevision = revision } }, Success = { then } },
     };
 
     private static RequestOp KeysOf(RangeRequest range) => new() { RequestRange = new RangeRequest(range) { KeysOnly = true } };
 
-    private static KeyValue OwnIn(TxnResponse entered) => entered.Responses[^2].ResponseRange.Kvs[0];
+    private RequestOp[] WriteAndRead(long lease, ByteString? value)
+    {
+        var put = new PutRequest { Key = KeyOf(lease), Lease = lease, IgnoreValue = value is null };
+        put.Value = value ?? ByteString.Empty;
+        return [new RequestOp { RequestPut = put }, KeysOf(new RangeRequest { Key = put.Key }), KeysOf(Owner)];
+    }
 
     private ByteString KeyOf(long lease) => ByteString.CopyFrom(
         [.. _keys.Start.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{-lease:x}" : $"{lease:x}")]);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
@@ -11,6 +12,10 @@ namespace KvStore.Daemon.Etcd.Concurrency;
 /// A call that fails must leave no key. Its caller would become the owner without knowing it, for as long as it renews
 /// its lease. So the call writes only after it has reached a primary, stays through an outage from then on, and
 /// withdraws its key if it fails.
+///
+/// Calls with the same lease share a key, and no node knows their order: a node that was paused runs an abandoned call
+/// after its repeat. So only the call that has written the key last can withdraw it, and a call that still waits
+/// reclaims the key by writing it again. A withdrawal of a shared key leaves time for that.
 /// </remarks>
 internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCalls calls)
 {
@@ -21,6 +26,14 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
 
     /// <summary>How long an error waits for the withdrawal, which continues afterwards.</summary>
     private static readonly TimeSpan s_withdrawalWait = TimeSpan.FromSeconds(2);
+
+    /// <summary>Two calls that both wait reclaim their key in turn, each once in this time.</summary>
+    private static readonly TimeSpan s_reclaimPause = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>If no call has reclaimed a key so long after a write, no other one waits.</summary>
+    private static readonly TimeSpan s_reclaimTimeout = TimeSpan.FromMilliseconds(1_500);
+
+    private readonly Stopwatch _sinceWrite = new();
 
     /// <summary>Takes a place in the queue, or keeps the one that the lease has, and waits until it is the first.</summary>
     /// <param name="value">Null leaves the value of an existing key as it is.</param>
@@ -35,8 +48,8 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
         try
         {
             end.Token.ThrowIfCancellationRequested();
-            var entered = await RetryAsync(exchange, () => EnterAsync(lease, value), end.Token);
-            return await AwaitTurnAsync(entered, end.Token);
+            var entered = await RetryAsync(exchange, () => WriteAsync(calls.Enter(lease, value)), end.Token);
+            return await AwaitTurnAsync(entered, value, end.Token);
         }
         catch (OperationCanceledException) when (!left.IsCancellationRequested)
         {
@@ -78,12 +91,16 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
         return (await node.CallAsync(exchange, grant, LeaseResponse.Parser)).ID;
     }
 
-    private async Task<TxnResponse> EnterAsync(long lease, ByteString? value)
+    private static EtcdException SessionExpired => new(GrpcCode.Unknown, "mutex: session is expired");
+
+    private async Task<TxnResponse> WriteAsync(EtcdCall call)
     {
         exchange.MustFinish = true;
         try
         {
-            return await node.CallAsync(exchange, calls.Enter(lease, value), TxnResponse.Parser);
+            var response = await node.CallAsync(exchange, call, TxnResponse.Parser);
+            _sinceWrite.Restart();
+            return response;
         }
         finally
         {
@@ -91,39 +108,68 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
         }
     }
 
-    private async Task<(LeaderKey, ResponseHeader)> AwaitTurnAsync(TxnResponse entered, CancellationToken end)
+    private async Task<(LeaderKey, ResponseHeader)> AwaitTurnAsync(
+        TxnResponse written, ByteString? value, CancellationToken end)
     {
-        var place = calls.PlaceIn(entered, out var isOwner);
-
-        // The caller may rely on the ownership that its lease had before this call.
-        if (isOwner && !entered.Succeeded) return (place, entered.Header);
         try
         {
-            var header = isOwner ? entered.Header : await AwaitPredecessorsAsync(place, end);
-            end.ThrowIfCancellationRequested();
-            return (place, header);
+            while (true)
+            {
+                var place = calls.PlaceIn(written, out var isOwner);
+
+                // The caller may rely on the ownership that its lease has got through another call.
+                if (isOwner && IsShared(written)) return (place, written.Header);
+                var header = isOwner ? written.Header : await AwaitPredecessorsAsync(place, written, end);
+                end.ThrowIfCancellationRequested();
+                if (header is not null) return (place, header);
+                await Task.Delay(LeftOf(s_reclaimPause), end);
+                var reclaimed = await RetryAsync(exchange, () => WriteAsync(calls.Reclaim(place, value)), end);
+                written = reclaimed.Succeeded ? reclaimed : throw SessionExpired;
+            }
         }
         catch (Exception failure) when (failure is EtcdException or OperationCanceledException)
         {
-            var withdrawal = node.UndoAsync(QueueCalls.Withdraw(entered), exchange.Login?.Principal?.Author);
-            await withdrawal.WaitAsync(s_withdrawalWait, CancellationToken.None)
+            await WithdrawAsync(written).WaitAsync(s_withdrawalWait, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
     }
 
-    /// <summary>Each waiter watches only the key before its own, so a release wakes one.</summary>
-    private async Task<ResponseHeader> AwaitPredecessorsAsync(LeaderKey place, CancellationToken end)
+    private async Task WithdrawAsync(TxnResponse written)
+    {
+        var author = exchange.Login?.Principal?.Author;
+        if (IsShared(written)) await Task.Delay(LeftOf(s_reclaimTimeout));
+        await node.UndoAsync(QueueCalls.Withdraw(written), author);
+    }
+
+    /// <summary>Returns null if another call has written the key of the place.</summary>
+    /// <remarks>Each waiter watches only its own key and the one before it, so a release wakes one.</remarks>
+    private async Task<ResponseHeader?> AwaitPredecessorsAsync(
+        LeaderKey place, TxnResponse written, CancellationToken end)
     {
         while (true)
         {
             var seen = await RetryAsync(
                 exchange, () => node.CallAsync(exchange, calls.ReadPredecessor(place), TxnResponse.Parser), end);
-            if (!seen.Succeeded) throw new EtcdException(GrpcCode.Unknown, "mutex: session is expired");
-            if (seen.Responses[0].ResponseRange.Kvs is not [var last]) return seen.Header;
+            if (!seen.Succeeded) throw SessionExpired;
+            if (QueueCalls.OwnIn(seen).ModRevision != QueueCalls.OwnIn(written).ModRevision) return null;
+            if (seen.Responses[^1].ResponseRange.Kvs is not [var last]) return seen.Header;
             end.ThrowIfCancellationRequested();
-            var predecessor = new RangeRequest { Key = last.Key };
-            await RetryAsync(exchange, () => ChangeWaiter.NextAsync(node, predecessor, seen.Header.Revision, end), end);
+            using var watching = CancellationTokenSource.CreateLinkedTokenSource(end);
+            var changed = await Task.WhenAny(ChangeAsync(last.Key), ChangeAsync(place.Key));
+            await watching.CancelAsync();
+            await changed;
+
+            Task ChangeAsync(ByteString key)
+            {
+                var (keys, after, token) = (new RangeRequest { Key = key }, seen.Header.Revision, watching.Token);
+                return RetryAsync(exchange, () => ChangeWaiter.NextAsync(node, keys, after, token), token);
+            }
         }
     }
+
+    private static bool IsShared(TxnResponse written) => QueueCalls.OwnIn(written).Version > 1;
+
+    /// <summary>Returns what is left of a time that began with the last write.</summary>
+    private TimeSpan LeftOf(TimeSpan time) => TimeSpan.FromTicks(Math.Max(0, (time - _sinceWrite.Elapsed).Ticks));
 }

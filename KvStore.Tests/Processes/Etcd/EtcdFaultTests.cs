@@ -125,6 +125,35 @@ internal sealed class EtcdFaultTests
         }
     }
 
+    /// <summary>A node that was paused runs an abandoned call after its client has repeated it elsewhere.</summary>
+    [Test]
+    public async Task A_place_stays_until_the_last_call_with_its_lease_has_left()
+    {
+        using var etcd = _cluster.Etcd();
+        using EtcdClient repeating = _cluster.Etcd(), abandoned = _cluster.Etcd(1), late = _cluster.Etcd(2);
+        var leader = (await CampaignAsync(etcd, await etcd.GrantAsync())).Leader;
+        var (winner, loser) = (await etcd.GrantAsync(), await etcd.GrantAsync());
+        var waiting = CampaignAsync(etcd, winner);
+        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is not null);
+        var created = (await PlaceAsync(winner))!.CreateRevision;
+        _ = CampaignAsync(abandoned, winner);
+        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is { Version: > 1 });
+        abandoned.Dispose();
+
+        // These calls leave later, so the withdrawal of the abandoned call has run when their key is gone.
+        _ = (CampaignAsync(repeating, loser), CampaignAsync(late, loser));
+        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is { Version: > 1 });
+        repeating.Dispose();
+        late.Dispose();
+        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is null);
+
+        await etcd.CallAsync<EmptyResponse>("Election/Resign", new LeaderUpdate { Leader = leader });
+        (await waiting).Leader.Rev.ShouldBe(created);
+
+        async Task<KeyValue?> PlaceAsync(long lease) =>
+            (await etcd.SendAsync(Range($"boss/{lease:x}"))).Kvs.SingleOrDefault();
+    }
+
     [Test]
     public async Task A_node_that_is_stopped_withdraws_its_candidates()
     {

@@ -179,7 +179,8 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
 
     private void AwaitTurn(EtcdCaller caller, LeaderKey place) => After(300, () => Call(caller, _lock.ReadPredecessor(place), ended: seen =>
     {
-        if (seen.Response is TxnResponse { Responses: [{ ResponseRange.Kvs: [] }] }) After(1_500, () => Call(caller, QueueCalls.Leave(place)));
+        if (seen.Response is TxnResponse { Responses: [_, { ResponseRange.Kvs: [] }] })
+            After(1_500, () => Call(caller, QueueCalls.Leave(place)));
         else if (seen.Response is not TxnResponse { Succeeded: false }) AwaitTurn(caller, place);
     }));
 
