@@ -8,4 +8,7 @@ public interface IClock
 
     /// <summary>Milliseconds since the Unix epoch (CLOCK_REALTIME). May jump. Only for timestamps and expiry.</summary>
     long WallMs { get; }
+
+    /// <summary>Names the run of the kernel to which <see cref="BootTimeNs"/> belongs. 0 if it is unknown.</summary>
+    internal ulong KernelId => 0;
 }

@@ -1,3 +1,5 @@
+using KvStore.Core.Primitives;
+
 namespace KvStore.Core.Io;
 
 /// <summary>The clocks of the host, read without a system call and without allocation.</summary>
@@ -6,6 +8,23 @@ public sealed class SystemClock : IClock
     public long BootTimeNs => Read(Native.ClockBootTime, out var nanoseconds) * 1_000_000_000 + nanoseconds;
 
     public long WallMs => Read(Native.ClockRealTime, out var nanoseconds) * 1_000 + nanoseconds / 1_000_000;
+
+    ulong IClock.KernelId
+    {
+        get
+        {
+            try
+            {
+                using var file = new OsFileSystem().Open("/proc/sys/kernel/random/boot_id", FileOpenMode.Read);
+                Span<byte> id = stackalloc byte[36];
+                return file.Read(0, id) == id.Length ? StableHash.Of(id) : 0;
+            }
+            catch (IOException)
+            {
+                return 0;
+            }
+        }
+    }
 
     private static unsafe long Read(int clock, out long nanoseconds)
     {

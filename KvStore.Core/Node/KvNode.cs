@@ -106,7 +106,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _context.SystemChanged = _topologyGossip.CheckRecord;
         _context.Fragments.Lost = OnLargeFrameLost;
         _services = new NodeServices(seams.Clock);
-        RegisterServices();
+        RegisterServices(directory);
         _heartbeats.Ticked = _services.Tick;
         foreach (var partition in data.Abandoned) _replicas.DiscardLog(partition, data.Detached);
         events.OnOpened(); // From here on, the WAL wakes the shards.
@@ -391,7 +391,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     /// <summary>Timers run in this order, and resources are disposed in it. The worker pools come last, because the services post work to them.</summary>
-    private void RegisterServices()
+    private void RegisterServices(string directory)
     {
         _services.Handle([PeerFrame.Heartbeat], (from, _, _, body) => _heartbeats.Receive(from, body));
         _services.Handle([PeerFrame.Raft, PeerFrame.Merge, PeerFrame.Merged], (from, type, _, body) => _raftInbox.Take(from, type, body));
@@ -419,6 +419,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         _health.Register(_services);
         _groupConfigs.Register(_services);
         _topologyGossip.Register(_services);
+        new DowntimeJumps(_context, _seams.FileSystem, directory, (long)_replicaMap.NewestMs, _snapshotTransfer.Run)
+            .Register(_services);
         _controller.Register(_services);
         _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 

@@ -10,6 +10,8 @@ namespace KvStore.Core.Ring;
 ///
 /// A node whose virtual machine was paused sees a jump that the others do not. So a jump counts when a second node
 /// confirms it.
+///
+/// A jump in a downtime may be listed twice, or too large. So it begins no period, and only widens the ranges.
 /// </remarks>
 internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
 {
@@ -18,14 +20,18 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
     /// <summary>The nodes notice a jump within this time of each other.</summary>
     private const long MarginMs = 1_000;
 
-    private readonly ClockJump[] _confirmed = [.. all.Where(jump => jump.Witness == 0)];
+    private readonly ClockJump[] _confirmed = [.. all.Where(jump => jump is { Witness: 0, IsInDowntime: false })];
+    private readonly ClockJump[] _inDowntimes = [.. all.Where(jump => jump is { Witness: 0, IsInDowntime: true })];
 
     public static ClockJumps None { get; } = new([]);
 
     public ImmutableArray<ClockJump> All => all;
 
     /// <summary>The most by which a recorded time can be too early.</summary>
-    public long MaxLagMs => _confirmed.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));
+    public long MaxLagMs => LagOf(_confirmed) + LagOf(_inDowntimes);
+
+    /// <summary>The last jump, if it has set the clock back.</summary>
+    public ClockJump? LastSetback => _confirmed is [.., var last] && last.ToMs < last.FromMs ? last : null;
 
     /// <summary>Adds a report. Returns this list if the report says nothing new.</summary>
     public ClockJumps With(ClockJump report)
@@ -45,6 +51,22 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
     /// <param name="nowMs">What the clock shows now.</param>
     public (long EarliestMs, long LatestMs) RangeOf(long shownMs, long nowMs)
     {
+        var (earliestMs, latestMs) = RangeInPeriods(shownMs, nowMs);
+        foreach (var jump in _inDowntimes)
+        {
+            if (earliestMs > jump.FromMs + MarginMs) continue;
+            var stepMs = jump.ToMs - jump.FromMs;
+            earliestMs = Math.Min(earliestMs, Math.Max(0, earliestMs + stepMs));
+            latestMs = Math.Max(latestMs, Math.Min(latestMs + stepMs, jump.ToMs + LagOf(_confirmed)));
+        }
+
+        return (earliestMs, latestMs);
+    }
+
+    private static long LagOf(ClockJump[] jumps) => jumps.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));
+
+    private (long EarliestMs, long LatestMs) RangeInPeriods(long shownMs, long nowMs)
+    {
         var (earliestMs, latestMs) = (long.MaxValue, long.MinValue);
         var period = new Period(EndMs: nowMs, LagMs: 0, IsLagKnown: true);
         for (var next = _confirmed.Length; next >= 0; next--)
@@ -53,7 +75,7 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
             if (shownMs >= (begin?.ToMs ?? 0) - MarginMs && shownMs <= period.EndMs + MarginMs)
             {
                 // The jumps before the oldest one may have been dropped.
-                var isForgotten = begin is null && _confirmed.Length == MaxCount;
+                var isForgotten = begin is null && _confirmed.Length + _inDowntimes.Length == MaxCount;
                 var range = isForgotten ? (0, period.EndMs + period.LagMs) : period.RangeOf(shownMs);
                 (earliestMs, latestMs) = (Math.Min(earliestMs, range.Item1), Math.Max(latestMs, range.Item2));
             }
@@ -66,7 +88,8 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
     }
 
     /// <summary>Whether the clock has shown a time, and was then set back.</summary>
-    private bool Explains(long logMs) => all.Any(jump => jump.ToMs < jump.FromMs && logMs <= jump.FromMs + ClockJump.ToleranceMs);
+    private bool Explains(long logMs) => all.Any(jump =>
+        !jump.IsInDowntime && jump.ToMs < jump.FromMs && logMs <= jump.FromMs + ClockJump.ToleranceMs);
 
     /// <param name="EndMs">Its end, on its own clock.</param>
     /// <param name="LagMs">How far its clock was behind the present one.</param>

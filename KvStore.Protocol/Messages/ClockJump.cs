@@ -12,20 +12,28 @@ internal sealed record ClockJump(long FromMs, long ToMs, ushort Witness = 0)
     /// <summary>Whether no node saw it. A node only found the log ahead of the clocks, so the step may be larger.</summary>
     public bool IsInferred { get; init; }
 
+    /// <summary>Whether it happened while the node was down. It may be listed twice, or too large.</summary>
+    public bool IsInDowntime { get; init; }
+
     public bool Matches(ClockJump other) =>
         Math.Abs(FromMs - other.FromMs) <= ToleranceMs && Math.Abs(ToMs - other.ToMs) <= ToleranceMs;
 
-    /// <summary>u64 from, u64 to, u16 witness, u8 1 = inferred.</summary>
+    /// <summary>u64 from, u64 to, u16 witness, u8 1 = inferred, u8 1 = in a downtime.</summary>
     public static void Encode(ref WireWriter writer, ClockJump jump)
     {
         writer.UInt64((ulong)jump.FromMs);
         writer.UInt64((ulong)jump.ToMs);
         writer.UInt16(jump.Witness);
         writer.Bool(jump.IsInferred);
+        writer.Bool(jump.IsInDowntime);
     }
 
     public static ClockJump Decode(ref WireReader reader) =>
-        new(ReadTime(ref reader), ReadTime(ref reader), reader.ReadUInt16()) { IsInferred = reader.ReadBool() };
+        new(ReadTime(ref reader), ReadTime(ref reader), reader.ReadUInt16())
+        {
+            IsInferred = reader.ReadBool(),
+            IsInDowntime = reader.ReadBool(),
+        };
 
     /// <summary>A time has 48 bits, as in a timestamp, so sums of steps cannot overflow.</summary>
     private static long ReadTime(ref WireReader reader)

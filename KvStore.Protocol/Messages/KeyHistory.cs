@@ -116,6 +116,13 @@ public sealed record RecordedChange
 
     internal static RecordedChange DecodeStored(ref WireReader reader, bool withValue)
     {
+        var change = DecodeStored(ref reader, out var value, out var hasValue);
+        return withValue && hasValue ? change with { Value = value.ToArray() } : change;
+    }
+
+    /// <summary>Returns the change without its value, which stays in the reader's bytes.</summary>
+    internal static RecordedChange DecodeStored(ref WireReader reader, out ReadOnlySpan<byte> value, out bool hasValue)
+    {
         var kind = (RecordedChangeKind)reader.ReadUInt8();
         var flags = reader.ReadFlags(FoundFlag | ValueFlag);
         var change = new RecordedChange
@@ -128,9 +135,9 @@ public sealed record RecordedChange
             By = Messages.Author.Decode(ref reader),
             ValueBytes = reader.ReadInt32(),
         };
-        if ((flags & ValueFlag) == 0) return change;
-        var value = reader.ReadBytes(change.ValueBytes);
-        return withValue ? change with { Value = value.ToArray() } : change;
+        hasValue = (flags & ValueFlag) != 0;
+        value = hasValue ? reader.ReadBytes(change.ValueBytes) : default;
+        return change;
     }
 }
 

@@ -64,9 +64,14 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
     }
 }
 
+/// <summary>About how much the key histories of a partition can grow before they lose their oldest changes.</summary>
+/// <param name="Bytes">By any changes.</param>
+/// <param name="ReturningBytes">By values that return to their keys, as in a rollback.</param>
+internal readonly record struct HistoryRoom(long Bytes, long ReturningBytes);
+
 /// <summary>
 /// A page of key histories.
-/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock</code>
+/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock, u64 and u64 room</code>
 /// </summary>
 /// <param name="Policies">Those of the partition that apply to the key or the prefix.</param>
 /// <param name="Bytes">The size of all key histories in the partition. 0 unless the prefix is empty.</param>
@@ -78,6 +83,9 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
     /// <summary>What the cluster's clock shows. Unlike the log time, it can go back. 0 from release 0.3.</summary>
     public long ClockMs { get; init; }
 
+    /// <summary>Only for <see cref="HistoryScope.Prefix"/>. None from release 0.3.</summary>
+    public HistoryRoom Room { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -86,6 +94,8 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
         writer.Bytes16(Next.Span);
         writer.List(Keys, KeyHistory.Encode);
         writer.UInt64((ulong)ClockMs);
+        writer.UInt64((ulong)Room.Bytes);
+        writer.UInt64((ulong)Room.ReturningBytes);
         writer.Complete();
     }
 
@@ -98,6 +108,7 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
             reader.ReadList(KeyHistory.Decode, MaxKeys))
         {
             ClockMs = (long)reader.ReadUInt64(),
+            Room = new HistoryRoom((long)reader.ReadUInt64(), (long)reader.ReadUInt64()),
         };
     }
 }

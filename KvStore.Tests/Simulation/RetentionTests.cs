@@ -69,6 +69,20 @@ internal sealed class RetentionTests
     }
 
     [Test]
+    public void One_large_revision_does_not_take_the_history_below_its_floor()
+    {
+        using var cluster = WithHistory(SmallReserve);
+        Overwrite(cluster, 10);
+        WriteOperation[] puts = [.. Enumerable.Range(0, 96).Select(n => WriteOperation.Put($"{Key}{n}", Noise(n)))];
+        cluster.BodyOf(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, puts)));
+        Overwrite(cluster, 1);
+        Fill(cluster);
+
+        OldestRows(cluster).ShouldBe([12, 12, 12]);
+        cluster.Timeline.ShouldContain(line => line.Contains("loses its oldest revisions, because"));
+    }
+
+    [Test]
     [Slow]
     public void A_full_disk_gets_the_space_of_deleted_and_expired_values_back([Values] bool expires)
     {

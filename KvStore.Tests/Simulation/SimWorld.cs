@@ -63,6 +63,10 @@ internal sealed class SimClock(SimWorld world) : IClock
 
     public long WallOffsetMs { get; set; }
 
+    public ulong KernelId { get; set; }
+
+    ulong IClock.KernelId => KernelId;
+
     /// <summary>How much faster than the world's time it runs from now on, in millionths.</summary>
     public long DriftPpm
     {

@@ -19,6 +19,9 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
     /// <summary>A new primary measures its rows in steps, because the other retentions wait meanwhile.</summary>
     private const int MaxMeasuredRows = 100_000;
 
+    /// <summary>Up to this size, the history keeps a large revision rather than fall below its floor.</summary>
+    private const long MaxFloorBytes = 4 * HistoryLimit.MinBytes;
+
     /// <summary>The rows from <see cref="_first"/> on, except the newest. So each row is measured only once.</summary>
     private readonly Queue<(int Bytes, long AtMs)> _rows = [];
     private long _first;
@@ -40,7 +43,7 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
         if (history.Revision == 0) return;
 
         Measure(history);
-        var limit = limits.Of(led);
+        var limit = Math.Min(context.Options.HistoryBytes, limits.OfDisks(_bytes));
         led.Status.Usage.HistoryBytes = _bytes;
         led.Status.Usage.ReducedHistoryBytes = limit < context.Options.HistoryBytes && _bytes > limit / 2 ? limit : 0;
         if (context.Topology.Level.Number < FeatureLevel.Retention) return;
@@ -69,15 +72,21 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
     {
         var (nowMs, keptMs) = ((long)context.TimeMs, context.Options.EtcdHistoryMs);
         var isOverdue = _rows.TryPeek(out var oldest) && oldest.AtMs < nowMs - keptMs - (keptMs / 20);
-        var (left, count) = (_bytes, 0);
+        var (left, count, isEarly) = (_bytes, 0, false);
         foreach (var row in _rows.Take(HistoryTrimEntry.MaxRecords))
         {
             var isCompacted = _first + count < compacted && row.AtMs < nowMs - CompactionDelayMs;
-            if (left <= limit && !isCompacted && !(isOverdue && row.AtMs < nowMs - keptMs)) break;
+            var isDue = isCompacted || (isOverdue && row.AtMs < nowMs - keptMs);
+            var holdsFloor = limit < context.Options.HistoryBytes && left <= MaxFloorBytes
+                && left - row.Bytes < HistoryLimit.MinBytes;
+            if (!isDue && (left <= limit || holdsFloor)) break;
+            isEarly |= !isDue;
             left -= row.Bytes;
             count++;
         }
 
+        if (isEarly)
+            context.Log.Warn($"the etcd history loses its oldest revisions, because {limits.ReasonFor(limit)}");
         return count;
     }
 

@@ -2,7 +2,6 @@ using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -11,10 +10,10 @@ namespace KvStore.Core.Node.Gc;
 
 /// <summary>Logs the history policies of the topology in a partition, and keeps its key histories within their limits.</summary>
 /// <remarks>
-/// A pass goes through all heads, and proposes a trim for those that have something to drop. The partitions that a
-/// node leads share its limit, and the policies of a partition share that part. So only the largest ones shrink.
+/// A pass goes through all heads, and proposes a trim for those that have something to drop. The policies of a
+/// partition divide its <see cref="KeyHistoryShare"/>. So only the largest ones shrink.
 /// </remarks>
-internal sealed class KeyHistoryRetention(NodeContext context, HistoryLimit limits, ReplicaMap replicaMap, LocalReplica led) : IRetention
+internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare share, LocalReplica led) : IRetention
 {
     private const long CheckIntervalNs = 5 * NodeServices.SecondNs;
     private const long MaxPassIntervalMs = 3_600_000;
@@ -33,15 +32,16 @@ internal sealed class KeyHistoryRetention(NodeContext context, HistoryLimit limi
     /// <summary>The version of the policies that the last pass had.</summary>
     private ulong _passed;
 
-    /// <summary>The cutoffs of the running pass by prefix, and its position. Null between passes.</summary>
-    private Dictionary<ReadOnlyMemory<byte>, HistoryCutoff>? _cutoffs;
+    /// <summary>The trims of the running pass by prefix, and its position. Null between passes.</summary>
+    private Dictionary<ReadOnlyMemory<byte>, PolicyTrim>? _trims;
     private byte[] _cursor = [];
 
     /// <summary>The last proposed entry. The shard sets it.</summary>
     private ulong Proposed { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public bool IsDue => led.Store.Applied.Index.Value >= Proposed
-        && (_version != context.Topology.Version || _cutoffs is not null || led.Store.KeyHistoryIndex != _seen || context.NowNs >= _checkNs);
+        && (_version != context.Topology.Version || _trims is not null
+            || led.Store.KeyHistoryIndex != _seen || context.NowNs >= _checkNs);
 
     public void Run()
     {
@@ -58,65 +58,40 @@ internal sealed class KeyHistoryRetention(NodeContext context, HistoryLimit limi
         }
 
         _version = topology.Version;
-        var share = bytes > 0 ? ShareOf(bytes) : 0;
-        if (_cutoffs is null && bytes > 0 && (bytes > share || context.NowNs >= _passNs || policies.Version != _passed))
-            BeginPass(system, policies, bytes > share ? share - (share / 8) : null);
-        if (_cutoffs is not null) ContinuePass(system, policies);
-    }
-
-    private long ShareOf(long bytes)
-    {
-        var limit = limits.Of(led, primaries: Limits.Replicas);
-        var sizes = replicaMap.All.Where(held => held.Status.Role == RaftRole.Leader).Select(held => held.Status.Usage.KeyHistoryBytes);
-        var share = HistoryLimit.ShareOf(sizes, limit);
-        led.Status.Usage.IsKeyHistoryReduced = limit < context.Options.HistoryBytes && bytes > share * 3 / 4;
-        return share;
-    }
-
-    /// <param name="targetBytes">Null if the histories need not shrink.</param>
-    private void BeginPass(in ReadView system, HistoryPolicies policies, long? targetBytes)
-    {
-        var nowMs = context.Clock.ExpiryNowMs(system.LogTime);
-        var bySize = targetBytes is { } target ? CutoffsFor(system, policies, target) : [];
-        _cutoffs = new(KeyComparer.Instance);
-        foreach (var policy in policies.All)
+        if (_trims is null && bytes > 0)
         {
-            var changedMs = bySize.GetValueOrDefault(policy);
-            _cutoffs[policy.Prefix] = new HistoryCutoff(Math.Max(changedMs, nowMs - (long)policy.ForMs), changedMs);
+            var excess = share.ExcessIn(system, bytes);
+            if (excess > 0 || context.NowNs >= _passNs || policies.Version != _passed) BeginPass(system, policies);
+            if (excess > 0) Shrink(system, policies, bytes - excess);
         }
 
+        if (_trims is not null) ContinuePass(system, policies);
+    }
+
+    private void BeginPass(in ReadView system, HistoryPolicies policies)
+    {
+        var nowMs = context.Clock.ExpiryNowMs(system.LogTime);
+        _trims = policies.All.ToDictionary(
+            policy => policy.Prefix, policy => new PolicyTrim(nowMs - (long)policy.ForMs), KeyComparer.Instance);
         var intervalMs = policies.All.Select(policy => (long)policy.ForMs / 16).Append(MaxPassIntervalMs).Min();
         _passNs = context.NowNs + (intervalMs * 1_000_000);
         _passed = policies.Version;
     }
 
-    /// <summary>Returns for each policy that must shrink the time up to which its changes go.</summary>
-    private static Dictionary<HistoryPolicy, long> CutoffsFor(in ReadView system, HistoryPolicies policies, long targetBytes)
+    /// <summary>Makes the pass also drop the oldest changes of the largest policies.</summary>
+    private void Shrink(in ReadView system, HistoryPolicies policies, long targetBytes)
     {
         var freed = policies.All.ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
         byte[] cursor = [];
         do cursor = HeadScan.Step(system, [], cursor, Measure);
         while (cursor.Length > 0);
 
-        var share = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
-        return freed.ToDictionary(policy => policy.Key, policy =>
-        {
-            var kept = 0L;
-            policy.Value.Sort((a, b) => b.AtMs.CompareTo(a.AtMs));
-            return policy.Value.Find(part => (kept += part.Bytes) > share).AtMs;
-        });
+        var bytes = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
+        foreach (var (policy, parts) in freed) _trims![policy.Prefix].ShrinkTo(bytes, parts);
 
         bool Measure(HistoryHead head)
         {
-            if (policies.Find(head.Key) is not { } policy || head.IsOrphanOf(policy)) return true;
-            var left = head.Bytes;
-            for (var i = 1; i < head.Items.Count; i++)
-            {
-                freed[policy].Add((head.Items[i].TimeMs, head.Items[i - 1].Bytes));
-                left -= head.Items[i - 1].Bytes;
-            }
-
-            freed[policy].Add((head.Items[^1].TimeMs, left));
+            if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy)) freed[policy].AddRange(head.Parts());
             return true;
         }
     }
@@ -128,7 +103,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, HistoryLimit limi
         _cursor = HeadScan.Step(system, [], _cursor, head =>
         {
             var policy = policies.Find(head.Key);
-            var cutoff = policy is null ? default : _cutoffs!.GetValueOrDefault(policy.Prefix);
+            var cutoff = policy is null ? default : _trims!.GetValueOrDefault(policy.Prefix)?.CutoffOf(head) ?? default;
             if (head.ExcessAt(policy, cutoff) is not (> 0 and var excess)) return true;
             if (room <= 0)
             {
@@ -140,7 +115,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, HistoryLimit limi
             room -= head.Key.Length + (BytesPerItem * (1 + excess));
             return room > 0 || entries.Count < EntriesPerRun;
         });
-        if (_cursor.Length == 0) _cutoffs = null;
+        if (_cursor.Length == 0) _trims = null;
         if (entries.Count > 0) Propose(entries.ConvertAll(KeyHistoryTrimEntry.Of));
     }
 

@@ -29,7 +29,6 @@ internal sealed class RetentionService(NodeContext context, ReplicaMap replicaMa
     private readonly WorkerPool _worker = new(context.Scheduler, "retention", threads: 1);
     private readonly Led?[] _led = new Led?[context.Topology.PartitionCount];
     private readonly PartitionId _etcd = context.Topology.PartitionOf(EtcdKeys.Prefix);
-    private readonly HistoryLimit _limits = new(context, heartbeats);
 
     public void Register(NodeServices services)
     {
@@ -66,8 +65,9 @@ internal sealed class RetentionService(NodeContext context, ReplicaMap replicaMa
     /// <summary>The first one is asked at each heartbeat, because writers can fill a small disk in seconds.</summary>
     private IRetention[] RetentionsOf(LocalReplica held) =>
     [
-        new KeyHistoryRetention(context, _limits, replicaMap, held),
-        .. held.Id == _etcd ? [new HistoryRetention(context, _limits, held)] : Array.Empty<IRetention>(),
+        new KeyHistoryRetention(context, new(context, new(context, heartbeats, held), replicaMap, held), held),
+        .. held.Id == _etcd ? [new HistoryRetention(context, new(context, heartbeats, held), held)]
+            : Array.Empty<IRetention>(),
         new RecordRetention(context, held),
     ];
 

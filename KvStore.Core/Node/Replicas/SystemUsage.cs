@@ -15,6 +15,14 @@ internal sealed class SystemUsage
 
     public long KeyHistoryBytes { get; set; }
 
+    /// <summary>The part of them that does not count towards the limit, because it repeats older values.</summary>
+    public long ReturnedBytes { get; set; }
+
+    /// <summary>The part that is known to count. Growth that may consist of such values is left out.</summary>
+    public long CountedBytes { get; set; }
+
+    public HistoryRoom KeyHistoryRoom { get; set; }
+
     /// <summary>Whether a lack of disk space shortens the key histories.</summary>
     public bool IsKeyHistoryReduced { get; set; }
 

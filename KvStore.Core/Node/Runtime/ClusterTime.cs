@@ -86,6 +86,11 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// <summary>The jumps that this node has seen, and that the topology may lack. Any thread.</summary>
     internal ConcurrentQueue<ClockJump> Unreported { get; } = [];
 
+    /// <summary>How far the cluster time is ahead of the time since boot. Null until it is confirmed.</summary>
+    internal long? OffsetMs => _isConfirmed ? Volatile.Read(ref _offsetMs) : null;
+
+    ulong IClock.KernelId => clock.KernelId;
+
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
     /// <summary>The time against which expiry is checked, in ms since the Unix epoch: the later of a partition's log time and the clock. Any thread.</summary>

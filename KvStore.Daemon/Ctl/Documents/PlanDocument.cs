@@ -20,7 +20,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         new("changes", Shape.List(Shape.Object(
             new Field("action", Shape.OneOf("add", "replace", "delete"), "what happens to the key"),
             new Field("key", Shape.Bytes, "the key"),
-            new Field("diff", Shape.Text.OrNull(), "human-readable changed lines; null without --diff or a terminal"))),
+            new Field("diff", Shape.Text.OrNull(), "human-readable changed lines; null without --diff or a terminal"),
+            new Field("changed_at", Shape.Moment.OrNull(), "time of the first change that a rollback undoes"))),
             "the changes in key order; a restore lists them only in a dry run"),
         new("skipped", Shape.Wide, "keys that are left as they are, although they lack their wanted state; the exit status is then 10"),
         new("skipped_keys", Shape.List(Shape.Object(
@@ -30,7 +31,7 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
     ];
 
     public string ChangesText => string.Concat(Changes.Select(change =>
-        $"{change.Action,-8}{KeyText.Display(change.Key.Span)}\n{ValueDiff.Indented(change.Diff)}"));
+        $"{change.Line}\n{ValueDiff.Indented(change.Diff)}"));
 
     public string CountsText => (IsPlan ? "Nothing was changed.\n" : "") + HumanText.Wrap(
         $"{(IsPlan ? "Records that would be added" : "Records added")}: {HumanText.Count(Counts.Added)}, "
@@ -48,7 +49,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         .Wide("replaced", (ulong)Counts.Replaced)
         .Wide("deleted", (ulong)Counts.Deleted)
         .Wide("kept", (ulong)Counts.Kept)
-        .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span).Text("diff", change.Diff))
+        .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span)
+            .Text("diff", change.Diff).Moment("changed_at", change.ChangedMs))
         .Wide("skipped", (ulong)Counts.Skipped)
         .List("skipped_keys", Skipped, (item, skipped) => item.Bytes("key", skipped.Key.Span).Text("reason", skipped.Reason));
 

@@ -26,6 +26,7 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>By the key as Latin-1, which gives each byte a character of its own.</summary>
     private readonly Dictionary<string, Stored> _stored = [];
     private readonly Dictionary<string, Planned> _planned = [];
+    private readonly Dictionary<string, long?> _changedMs = [];
     private readonly List<SkippedKey> _skipped = [];
     private long _valueBytes;
     private long _diffBytes;
@@ -44,7 +45,7 @@ internal sealed class KeyPlan(PlanDetail detail)
     public IReadOnlyList<PlannedChange> Changes => detail == PlanDetail.Counts ? [] :
     [
         .. _planned.OrderBy(planned => planned.Key, StringComparer.Ordinal)
-            .Select(planned => new PlannedChange(planned.Value.Action, Encoding.Latin1.GetBytes(planned.Key), planned.Value.Diff)),
+            .Select(planned => ChangeOf(planned.Key, planned.Value)),
     ];
 
     /// <summary>Reads the stored records with a prefix.</summary>
@@ -101,6 +102,9 @@ internal sealed class KeyPlan(PlanDetail detail)
         return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
     }
 
+    /// <summary>Notes the <see cref="PlannedChange.ChangedMs"/> of a key.</summary>
+    public void Date(ReadOnlySpan<byte> key, long? changedMs) => _changedMs[Encoding.Latin1.GetString(key)] = changedMs;
+
     /// <summary>Whether a key that was read has a record without a lease, and was not wanted so far.</summary>
     public bool Has(ReadOnlySpan<byte> key) => RevisionOf(key) is { IsNone: false };
 
@@ -124,9 +128,19 @@ internal sealed class KeyPlan(PlanDetail detail)
     public void Skip(ReadOnlySpan<byte> key, string reason)
     {
         Keep(key);
-        Counts = Counts with { Skipped = Counts.Skipped + 1 };
-        if (_skipped.Count < MaxSkipped) _skipped.Add(new SkippedKey(key.ToArray(), reason));
+        Report(new SkippedKey(key.ToArray(), reason));
     }
+
+    /// <summary>Lists a key, or a prefix with unknown keys, as skipped.</summary>
+    public void Report(SkippedKey skipped)
+    {
+        Counts = Counts with { Skipped = Counts.Skipped + 1 };
+        if (_skipped.Count < MaxSkipped) _skipped.Add(skipped);
+    }
+
+    /// <summary>Skips a key that a client has written since it was read.</summary>
+    public void SkipChanged(ReadOnlySpan<byte> key) => Skip(
+        key, $"'{KeyText.Display(key)}' has changed since it was compared: stop its writer, and repeat the command");
 
     /// <summary>Skips a key whose wanted record has expired. To write that record would delete the present one.</summary>
     public void SkipExpired(ReadOnlySpan<byte> key) =>
@@ -162,6 +176,12 @@ internal sealed class KeyPlan(PlanDetail detail)
         Counts = Counts with { Deleted = deletions.Count, Kept = Counts.Kept + _stored.Count - deletions.Count };
         return deletions;
     }
+
+    private PlannedChange ChangeOf(string key, Planned planned) =>
+        new(planned.Action, Encoding.Latin1.GetBytes(key), planned.Diff)
+        {
+            ChangedMs = _changedMs.GetValueOrDefault(key),
+        };
 
     private void Add(in ScanRecord record)
     {

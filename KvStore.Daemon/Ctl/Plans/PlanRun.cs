@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Snapshots;
@@ -14,6 +15,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     private const int NamedKeys = 10;
 
     private int _toldSkipped;
+    private bool _hasWritten;
 
     /// <summary>Whether it only shows the plan.</summary>
     public required bool IsPlan { get; init; }
@@ -21,26 +23,36 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
     public required bool Asks { get; init; }
 
-    /// <summary>Lists the changes, and writes them in as few batches as possible. It stops at a key that has changed.</summary>
+    /// <summary>The source of the plan, if it is a rollback.</summary>
+    public RollbackPlan? Rollback { get; init; }
+
+    /// <summary>
+    /// Lists the changes, and writes them. It stops at a key that has changed. A rollback that is not atomic anyway
+    /// goes on, because the history may not last until a repeat.
+    /// </summary>
     /// <returns>The exit status.</returns>
     public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var cost = writes.Count > 1 ? await HistoryCost.AskAsync(client, prefix, context.Interrupted) : HistoryCost.None;
         var writer = WriterOf(writes);
+        var goesOn = Rollback is not null && !writer.IsAtomic;
+        if (!goesOn && Rollback?.Changed is [var changed, ..]) throw PlanWriter.Conflict(changed.Span);
         if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
 
         // A reader that leaves, such as head, must not end the command with a false success.
         var output = context.ToTheEnd();
         if (!output.Settings.Json) output.Print(PlanDocument.Of(plan, IsPlan).ChangesText);
         output.Flush();
+        if (goesOn && Rollback!.Risk is { } risk) context.Say($"kvctl: {risk}");
         try
         {
             await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
             if (writes.RemoveAll(write => plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) > 0) writer = WriterOf(writes);
-            if (!IsPlan) await writer.RunAsync(client, output.Interrupted);
+            if (!IsPlan && !goesOn) await writer.RunAsync(client, output.Interrupted);
+            else if (!IsPlan) await WriteAroundChangesAsync(writes, topology.PartitionCount, cost);
         }
-        catch (KvException failure) when (writer.HasWritten)
+        catch (KvException failure) when (writer.HasWritten || _hasWritten)
         {
             output.Say("kvctl: only a part of the changes was made; --plan lists the rest");
             return output.Fail(CtlError.Of(failure, isHalfDone: true));
@@ -70,7 +82,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         if (Asks && deleted > 0)
         {
             var deletions = isListed ? [] : plan.Changes.Where(change => change.Action == "delete");
-            foreach (var change in deletions.Take(NamedKeys)) context.Say($"delete  {KeyText.Display(change.Key.Span)}");
+            foreach (var change in deletions.Take(NamedKeys)) context.Say(change.Line);
             var more = !isListed && deleted > NamedKeys ? "; --plan lists all" : "";
             await Confirmation.AskAsync(context, $"Keys to add: {added}, to replace: {replaced}. Keys to delete: {deleted}{more}. Continue?");
         }
@@ -86,6 +98,33 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var more = plan.Counts.Skipped > NamedKeys ? "; --json lists more" : "";
         context.Say($"kvctl: keys that do not get their wanted state: {HumanText.Count(plan.Counts.Skipped)}{more}");
         return ExitCode.Partial;
+    }
+
+    private async Task WriteAroundChangesAsync(List<WriteOperation> writes, int partitions, HistoryCost cost)
+    {
+        var changed = new ConcurrentQueue<byte[]>();
+        await using var writer = new BulkWriter(
+            client, partitions, WriteMode.Strong, keepsExisting: false, context.Retry, context.Interrupted)
+        {
+            History = cost,
+            OnConflict = changed.Enqueue,
+        };
+        try
+        {
+            foreach (var write in writes) await writer.AddAsync(write, position: 0);
+            await writer.CompleteAsync();
+        }
+        catch (OperationCanceledException)
+        {
+            throw new KvException(KvError.Cancelled, "interrupted", Outcome.Unknown);
+        }
+        finally
+        {
+            await writer.SettleAsync();
+            _hasWritten = writer.HasWritten;
+        }
+
+        foreach (var key in changed) plan.SkipChanged(key);
     }
 
     private void TellSkipped()

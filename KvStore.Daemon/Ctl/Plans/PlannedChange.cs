@@ -1,3 +1,5 @@
+using KvStore.Daemon.Reporting;
+
 namespace KvStore.Daemon.Ctl.Plans;
 
 /// <summary>How much a plan says about its changes.</summary>
@@ -16,4 +18,11 @@ internal sealed record SkippedKey(ReadOnlyMemory<byte> Key, string Reason);
 
 /// <param name="Action">"add", "replace" or "delete".</param>
 /// <param name="Diff">From <see cref="ValueDiff"/>. Null if values are not shown.</param>
-internal sealed record PlannedChange(string Action, ReadOnlyMemory<byte> Key, string? Diff);
+internal sealed record PlannedChange(string Action, ReadOnlyMemory<byte> Key, string? Diff)
+{
+    /// <summary>For a rollback: the recorded time of the first change that it undoes.</summary>
+    public long? ChangedMs { get; init; }
+
+    public string Line => $"{Action,-8}{KeyText.Display(Key.Span)}"
+        + (ChangedMs is { } timeMs ? $"  (changed {DocumentWriter.MomentText(timeMs)})" : "");
+}

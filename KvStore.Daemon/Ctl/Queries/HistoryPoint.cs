@@ -12,7 +12,8 @@ namespace KvStore.Daemon.Ctl.Queries;
 /// <param name="Version">The revision as term.index, or null.</param>
 internal sealed record HistoryPoint(long TimeMs, string? Version)
 {
-    private const string UseBackup = "choose a later time, or use a backup: 'kvctl snapshot restore DIRECTORY --at TIME'";
+    public const string UseBackup =
+        "choose a later time, or use a backup: 'kvctl snapshot restore DIRECTORY --at TIME'";
     private const long FutureMs = 1_000;
 
     /// <summary>The latest time that the user may mean.</summary>
@@ -89,6 +90,11 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
         return change.Found ? change : null;
     }
 
+    /// <summary>Returns the first change after this place, or null.</summary>
+    public RecordedChange? FirstAfter(KeyHistory history) => Version is null
+        ? history.Changes.FirstOrDefault(change => change.TimeMs > TimeMs)
+        : history.Changes.SkipWhile(change => change.Revision.VersionText != Version).ElementAtOrDefault(1);
+
     /// <summary>Reads the record that a key had here.</summary>
     public async Task<ReadResult> ReadAsync(KvClient client, byte[] key, CancellationToken cancellation)
     {
@@ -117,8 +123,11 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
         var later = history.Changes.Reverse().TakeWhile(change => !ReferenceEquals(change, last));
         if (later.LastOrDefault(change => change.EarliestMs <= LatestMs) is not { } doubtful)
             return last?.IsLiveAt(TimeMs) == true ? last : null;
+        var cause = doubtful.Doubt is null ? "the clocks differ"
+            : doubtful.MergedMs == 0 ? "the clocks have jumped"
+            : "the clocks have jumped, or a node had started alone";
         throw Refusal(
-            $"the clocks {(doubtful.Doubt is null ? "differ" : "have jumped")}, so it is unknown whether the change of "
+            $"{cause}, so it is unknown whether the change of "
             + $"'{KeyText.Display(history.Key.Span)}' that is dated {DocumentWriter.MomentText(doubtful.TimeMs)} came before that time",
             "give another time, or a revision from 'kvctl history show KEY'. 'kvctl rollback --recorded-times' goes by the times that it lists");
     }

@@ -91,7 +91,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         await writer.CompleteAsync();
         foreach (var key in changed)
         {
-            if (overwrites) plan.Skip(key, $"'{KeyText.Display(key)}' has changed since it was compared: stop its writer, and repeat the command");
+            if (overwrites) plan.SkipChanged(key);
             else plan.Keep(key);
         }
     }

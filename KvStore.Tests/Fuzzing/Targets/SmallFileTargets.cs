@@ -90,6 +90,9 @@ internal static class SmallFileTargets
         OnDisk("starts", [nameof(StartsFile), nameof(KnownStarts), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
             (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk =>
                 StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
+        OnDisk("clock", [nameof(ClockFile)], ClockFile.FileName, RepairEnd,
+            (disk, random) => new ClockFile((ulong)random.NextInt64(), random.NextInt64()).Write(disk, Directory),
+            disk => ClockFile.Read(disk, Directory)?.Encode() ?? []),
         OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
             (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk =>
                 OriginFile.Read(disk, Directory)?.Encode() ?? []),

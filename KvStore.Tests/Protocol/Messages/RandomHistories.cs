@@ -25,6 +25,7 @@ internal static class RandomHistories
         [.. Enumerable.Range(0, random.Next(3)).Select(_ => new KeyHistory(Bytes(random), random.Next(), [Change(random), Change(random)]))])
     {
         ClockMs = random.Next(),
+        Room = new HistoryRoom(random.Next(), random.Next()),
     };
 
     private static RecordedChange Change(Random random) => new()

@@ -378,7 +378,11 @@ internal static class RandomMessages
             12 => new ChangeRequest.ChangeSecrets(RandomList(r, 2, x => (ReadOnlyMemory<byte>)Blob(x, 40)), r.Next(2) == 0),
             13 => new ChangeRequest.FinalizeUpgrade(),
             14 => new ChangeRequest.CountTrial(),
-            15 => new ChangeRequest.ReportJump(new ClockJump(r.Next(), r.Next(), U16(r)) { IsInferred = r.Next(2) == 0 }),
+            15 => new ChangeRequest.ReportJump(new ClockJump(r.Next(), r.Next(), U16(r))
+            {
+                IsInferred = r.Next(2) == 0,
+                IsInDowntime = r.Next(2) == 0,
+            }),
             16 => new ChangeRequest.Repair(RandomList(r, 3, Text)),
             17 => new ChangeRequest.Return(RandomList(r, 3, Text)),
             18 => new ChangeRequest.Rearrange

@@ -123,6 +123,30 @@ internal sealed class ClusterHistoryTests
         cluster[1].Health!.Sentence.ShouldContain("key histories are shortened");
     }
 
+    /// <summary>The history has 6 MiB, and the reserve 64.</summary>
+    [TestCase(1, 60, 20, false)]
+    [TestCase(3, 20, 20, false)]
+    [TestCase(1, 60, 250, true, Category = "Slow")]
+    public void A_history_shrinks_only_if_that_helps_and_for_a_minority_only_in_a_long_shortage(
+        int nodes, int freeMiB, int seconds, bool shrinks)
+    {
+        using var cluster = Started(SimCluster.SmallOptions with
+        {
+            Storage = new Core.Storage.StorageOptions { ReservedSpaceBytes = 64 << 20, BallastBytes = 0 },
+        });
+        Enable(cluster, "{shop}/");
+        var value = new byte[64 << 10];
+        WriteOperation[] puts = [.. Enumerable.Range(0, 96).Select(n => WriteOperation.Put($"{Key}{n}", value))];
+        cluster.BodyOf(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, puts)));
+        cluster.World.RunFor(2 * Second);
+
+        foreach (var disk in Enumerable.Range(cluster.LeaderOf(Key), nodes).Select(n => cluster.DiskOf((n % 3) + 1)))
+            disk.CapacityBytes = disk.UsedBytes + (freeMiB << 20);
+        cluster.World.RunFor(seconds * Second);
+        SizesOf(cluster).Min().ShouldBeInRange(shrinks ? 63 << 16 : 96 << 16, shrinks ? 64 << 16 : 97 << 16);
+        cluster.Timeline.Any(line => line.Contains("lose their oldest changes, because")).ShouldBe(shrinks);
+    }
+
     [Test]
     public void It_needs_a_finished_upgrade()
     {

@@ -51,7 +51,8 @@ internal sealed class WriteAdmission(
             return WriteVerdict.TooManyIds;
 
         // Bulk writers could otherwise outrun the trimming.
-        if (write.NoteBytes > 0 && usage.KeyHistoryBytes > 2 * Context.Options.HistoryBytes) return WriteVerdict.Overloaded;
+        if (write.NoteBytes > 0 && usage.KeyHistoryBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes)
+            return WriteVerdict.Overloaded;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
         return null;

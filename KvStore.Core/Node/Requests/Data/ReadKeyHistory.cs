@@ -35,7 +35,14 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
         {
             using var view = Coordinator.Reads.PinBoth(Partition);
             var node = Coordinator.ThisNode;
-            Send(FrameType.KeyHistoryReply, new KeyHistoryPage(view, request, node.Topology.Jumps, node.Clock.WallMs).Read().Encode);
+
+            // The topology lists a jump only some seconds after the start.
+            var jumps = node.Clock.Unreported.Where(seen => seen.IsInDowntime)
+                .Aggregate(node.Topology.Jumps, (listed, seen) => listed.With(seen));
+            var page = new KeyHistoryPage(view, request, jumps, node.Clock.WallMs).Read();
+            if (request.Scope == HistoryScope.Prefix && Coordinator.Reads.Status(Partition)?.Usage is { } usage)
+                page = page with { Room = usage.KeyHistoryRoom };
+            Send(FrameType.KeyHistoryReply, page.Encode);
         });
     }
 }

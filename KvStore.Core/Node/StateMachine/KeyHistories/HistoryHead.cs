@@ -67,6 +67,9 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
     /// <summary>Returns the size with which a stored change counts.</summary>
     public static int BytesOf(ReadOnlySpan<byte> change) => RecordBytes + ItemBytes + change.Length;
 
+    /// <summary>The system keys of all changes. Those of one head differ only in the slot at their end.</summary>
+    public static KeyRange ItemKeys => KeyRange.OfPrefix([ItemPrefix]);
+
     public static byte[] KeyOf(ReadOnlySpan<byte> key) =>
         key.Length <= MaxPlainBytes ? [HeadPrefix, .. key] : [.. StartOf(key), .. SHA256.HashData(key).AsSpan(..HashBytes)];
 
@@ -135,6 +138,19 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
         var excess = Math.Max(0, Items.Count - policy!.Keep);
         while (excess < Items.Count - 1 && Items[excess + 1].TimeMs <= cutoff.EndedMs) excess++;
         return excess;
+    }
+
+    /// <summary>Lists how many bytes a trim frees when its cutoffs reach each time.</summary>
+    public IEnumerable<(long AtMs, long Bytes)> Parts()
+    {
+        var left = Bytes;
+        for (var i = 1; i < Items.Count; i++)
+        {
+            yield return (Items[i].TimeMs, Items[i - 1].Bytes);
+            left -= Items[i - 1].Bytes;
+        }
+
+        yield return (Items[^1].TimeMs, left);
     }
 
     /// <summary>Returns the lowest slot that no item has.</summary>

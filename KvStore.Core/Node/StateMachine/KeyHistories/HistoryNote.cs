@@ -6,7 +6,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.KeyHistories;
 
 /// <summary>
-/// What may follow the operations of a Write or a Merge: u8 1 = purge, the author, and at feature level 4 u64 clock.
+/// What may follow the operations of a Write or a Merge: u8 1 = purge, the author, and at feature level 4 u64 clock
+/// and u8 1 = unconfirmed.
 /// It stays behind them when a fast write becomes detached, so a merged write keeps its author and its time.
 /// </summary>
 /// <param name="IsPurge">Whether the entry drops the history of the key that it checks.</param>
@@ -15,10 +16,15 @@ internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
     /// <summary>The cluster time at which the write was accepted. 0 below feature level 4.</summary>
     public long ClockMs { get; init; }
 
+    /// <summary>Whether the node knew too few clocks since its start, so that the time is only its host's.</summary>
+    public bool IsUnconfirmed { get; init; }
+
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static HistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
         ClockMs = node.Topology.Level.Number < FeatureLevel.Sites ? 0 : Math.Max(1, node.Clock.WallMs),
+        IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.Sites
+            && !(node.Clock.IsAgreed && node.Clock.IsKnown),
     };
 
     public static HistoryNote Of(WriteOperations operations) =>
@@ -43,19 +49,29 @@ internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
         var writer = new WireWriter(buffer);
         writer.Bool(IsPurge);
         Author.Encode(ref writer);
-        if (ClockMs != 0) writer.UInt64((ulong)ClockMs);
+        EncodeClock(ref writer);
         writer.Complete();
         var encoded = buffer.Written.ToArray();
         SpareBuffers.Return(buffer);
         return encoded;
     }
 
+    /// <summary>A stored change ends with the same fields.</summary>
+    public void EncodeClock(ref WireWriter writer)
+    {
+        if (ClockMs == 0) return;
+        writer.UInt64((ulong)ClockMs);
+        writer.Bool(IsUnconfirmed);
+    }
+
+    public HistoryNote WithClockFrom(ref WireReader reader) => reader.Remaining == 0 ? this
+        : this with { ClockMs = (long)reader.ReadUInt64(), IsUnconfirmed = reader.ReadBool() };
+
     private static HistoryNote Decode(ReadOnlySpan<byte> trailer)
     {
         var reader = new WireReader(trailer);
         var isPurge = reader.ReadBool();
-        var note = new HistoryNote(Author.Decode(ref reader), isPurge);
-        if (reader.Remaining > 0) note = note with { ClockMs = (long)reader.ReadUInt64() };
+        var note = new HistoryNote(Author.Decode(ref reader), isPurge).WithClockFrom(ref reader);
         reader.End();
         return note;
     }

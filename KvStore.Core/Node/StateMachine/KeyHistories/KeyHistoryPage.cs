@@ -88,8 +88,17 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
         // The revision of a merged write has the time at which its node acknowledged it.
         var isMerged = stored.Kind != RecordedChangeKind.Purge && stored.Revision.WallMs < stored.TimeMs;
-        var shownMs = reader.Remaining > 0 ? (long)reader.ReadUInt64() : isMerged ? stored.Revision.WallMs : stored.TimeMs;
+        var clock = default(HistoryNote).WithClockFrom(ref reader);
+        var shownMs = clock.ClockMs != 0 ? clock.ClockMs : isMerged ? stored.Revision.WallMs : stored.TimeMs;
         var (earliestMs, latestMs) = jumps.RangeOf(shownMs, clockMs);
+
+        // A node that has started alone continues the log time that it had. The write came between that and its merge.
+        if (clock.IsUnconfirmed && isMerged)
+        {
+            (earliestMs, latestMs) = (jumps.RangeOf(stored.Revision.WallMs, clockMs).EarliestMs, Latest(stored.TimeMs));
+            shownMs = Math.Max(shownMs, earliestMs);
+        }
+
         return stored with
         {
             TimeMs = Math.Min(shownMs, latestMs),

@@ -11,7 +11,7 @@ namespace KvStore.Core.Node.StateMachine.KeyHistories;
 /// </summary>
 internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies policies)
 {
-    /// <summary>A change stores the clock's time only if the log time is further ahead.</summary>
+    /// <summary>A change stores the clock's time only if the log time is further ahead, or it is unconfirmed.</summary>
     private const long MaxLogLeadMs = 1_000;
 
     /// <summary>Copying so many bytes takes about as long as writing a record.</summary>
@@ -128,10 +128,12 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         {
             if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
             head = new HistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
-            if (!planned.IsPurged && planned.Baseline is { } baseline) Append(store, entry, head, policy, baseline, clockMs: 0);
+            if (!planned.IsPurged && planned.Baseline is { } baseline)
+                Append(store, entry, head, policy, baseline, clock: default);
         }
 
-        Append(store, entry, head, policy, change, nowMs - note.ClockMs > MaxLogLeadMs ? note.ClockMs : 0);
+        var needsClock = note.IsUnconfirmed || nowMs - note.ClockMs > MaxLogLeadMs;
+        Append(store, entry, head, policy, change, needsClock ? note : default);
         head.LastIndex = entry.Version.Index.Value;
         head.LiveUntilMs = change.Found ? (long?)change.ExpiresAtMs ?? long.MaxValue : 0;
         Store(store, entry, head);
@@ -157,14 +159,15 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         };
     }
 
-    /// <param name="clockMs">It follows the change unless it is 0.</param>
+    /// <param name="clock">Its time follows the change, if it has one.</param>
     private static void Append(
-        IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change, long clockMs)
+        IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change,
+        HistoryNote clock)
     {
         var value = SpareBuffers.Rent();
         var writer = new WireWriter(value);
         RecordedChange.EncodeStored(ref writer, change);
-        if (clockMs != 0) writer.UInt64((ulong)clockMs);
+        clock.EncodeClock(ref writer);
         writer.Complete();
 
         var bytes = HistoryHead.BytesOf(value.Written);

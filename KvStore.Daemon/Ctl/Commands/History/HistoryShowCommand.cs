@@ -52,7 +52,8 @@ internal sealed class HistoryShowCommand : CtlCommand
         }
 
         if (!context.Settings.Json) context.Print(table.Text(context.Streams));
-        if (table.HasDoubt) context.Say("kvctl: ~ marks a time that is in doubt, because the clocks have jumped");
+        if (table.HasDoubt)
+            context.Say("kvctl: ~ marks a time in doubt: the clocks have jumped, or its node had started alone");
         if (completeMs > sinceMs && (since is not null || !context.Settings.Json))
             context.Say($"kvctl: changes before {DocumentWriter.MomentText(completeMs)} may be missing");
         return ExitCode.Done;

@@ -57,7 +57,12 @@ internal sealed class RollbackCommand : CtlCommand
         var writes = rollback.WritesOf(plan);
         if (to is null && writes.Count == 0 && plan.Counts is { Kept: > 0, Skipped: 0 })
             context.Say("kvctl: the last change wrote the same value again; --to goes further back, to a revision from 'kvctl history show'");
-        var run = new PlanRun(client, plan, name, context) { IsPlan = parse.GetValue(_plan.Plan), Asks = !parse.GetValue(_plan.Yes) };
+        var run = new PlanRun(client, plan, name, context)
+        {
+            IsPlan = parse.GetValue(_plan.Plan),
+            Asks = !parse.GetValue(_plan.Yes),
+            Rollback = rollback,
+        };
         return await run.RunAsync(writes);
     }
 

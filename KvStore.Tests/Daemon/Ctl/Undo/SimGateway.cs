@@ -36,6 +36,7 @@ internal sealed class SimGateway : IAsyncDisposable
         ScriptedReply Forward(FrameType type, byte[] body)
         {
             if (type == FrameType.Write) Interfere();
+            if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
             var reply = cluster.Await(cluster.Send(1, type, body));
             return new ScriptedReply(reply.Type, reply.Body);
         }
@@ -46,6 +47,9 @@ internal sealed class SimGateway : IAsyncDisposable
 
     /// <summary>Runs once: while kvctl waits for an answer, or before its first write.</summary>
     public Action? Meanwhile { get; set; }
+
+    /// <summary>Runs before each write of kvctl, and may answer in the place of the cluster.</summary>
+    public Func<ScriptedReply?>? BeforeWrite { get; set; }
 
     /// <param name="isTerminal">Whether a user sits there, and answers yes.</param>
     public async Task<CtlRun> RunAsync(bool isTerminal, params string[] words)

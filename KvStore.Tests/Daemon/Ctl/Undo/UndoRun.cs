@@ -60,7 +60,8 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
 
     private void Jump(long aheadMs)
     {
-        scene.SetClocks(aheadMs);
+        if (random.Next(3) == 0) scene.Restart(aheadMs, reboots: false);
+        else scene.SetClocks(aheadMs);
         _hasJumped = true;
     }
 

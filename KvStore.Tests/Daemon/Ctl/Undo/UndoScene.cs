@@ -20,6 +20,7 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         Cluster = new SimCluster(seed, 3, 16, options ?? SimCluster.SmallOptions).Led();
         Gateway = new SimGateway(Cluster);
+        for (var node = 1; node <= 3; node++) Cluster.ClockOf(node).KernelId = 1;
         Wait(3_000);
         if (prefix != "") Enable(prefix);
     }
@@ -76,6 +77,22 @@ internal sealed class UndoScene : IAsyncDisposable
         }
 
         Wait(4_000);
+    }
+
+    /// <summary>Sets all clocks while the nodes are down.</summary>
+    /// <param name="reboots">Whether the hosts restart, too.</param>
+    public void Restart(long aheadMs, bool reboots, long downMs = 1)
+    {
+        for (var node = 1; node <= 3; node++)
+        {
+            Cluster.Crash(node);
+            Cluster.ClockOf(node).WallOffsetMs = aheadMs;
+            if (reboots) Cluster.ClockOf(node).KernelId++;
+        }
+
+        Wait(downMs);
+        for (var node = 1; node <= 3; node++) Cluster.Restart(node);
+        Cluster.Led(thenForNs: 3_000_000_000);
     }
 
     /// <summary>A node that is cut off acknowledges a write. It is merged after an action.</summary>

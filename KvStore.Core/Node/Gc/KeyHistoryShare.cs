@@ -1,0 +1,62 @@
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Raft;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Gc;
+
+/// <summary>Decides by how much the key histories of a partition must shrink.</summary>
+/// <remarks>
+/// The partitions that a node leads share its limit. <see cref="ReturnedChanges"/> do not count, up to half of a
+/// partition's size. Otherwise a rollback would evict the values that it still needs, or needs for a repeat.
+/// </remarks>
+internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, ReplicaMap replicaMap, LocalReplica led)
+{
+    private readonly SystemUsage _usage = led.Status.Usage;
+    private long _bytes;
+
+    /// <summary>The size at the last search for returned changes.</summary>
+    private long _searchedBytes;
+
+    private long Counted => _bytes - _usage.ReturnedBytes;
+
+    /// <summary>Returns how many bytes must go, and logs why. It may block on the disk.</summary>
+    public long ExcessIn(in ReadView system, long bytes)
+    {
+        // Whatever was dropped since the search may have been returned changes, or their originals.
+        _usage.ReturnedBytes = Math.Clamp(_usage.ReturnedBytes + Math.Min(0, bytes - _bytes), 0, bytes / 2);
+        _bytes = bytes;
+        var others = replicaMap.All.Where(held => held.Id != led.Id && held.Status.Role == RaftRole.Leader)
+            .Select(held => held.Status.Usage).ToList();
+        var total = bytes + others.Sum(other => other.KeyHistoryBytes);
+        var ofDisks = limits.OfDisks(total, [.. limits.Reports.Select(report => (long)report.Usage.KeyHistoryBytes)]);
+        var limit = Math.Min(context.Options.HistoryBytes, ofDisks);
+        if (total <= limit) _usage.CountedBytes = Counted;
+        else if (Counted > ShareOf(limit) || Math.Abs(bytes - _searchedBytes) > _searchedBytes / 8) Search(system);
+
+        var (share, floor) = (ShareOf(limit), ShareOf(HistoryLimit.MinBytes));
+        var isReduced = limit < context.Options.HistoryBytes;
+        _usage.IsKeyHistoryReduced = isReduced && Counted > share * 3 / 4;
+
+        // A rollback takes about four times its values from the disks, so their limit falls by half of them.
+        var onDisks = Counted <= floor ? long.MaxValue : 2 * (ShareOf(ofDisks) - Counted);
+        var returningRoom = Math.Min((2 * share) - bytes, onDisks);
+        _usage.KeyHistoryRoom = new HistoryRoom(Math.Max(0, share - Counted), Math.Max(0, returningRoom));
+        if (Counted <= share) return 0;
+        var reason = limits.ReasonFor(limit);
+        context.Log.Warn($"partition {led.Id.Value}: the key histories lose their oldest changes, because {reason}");
+        return Counted - Math.Max(share - (share / 8), isReduced ? floor : 0);
+
+        long ShareOf(long all) => HistoryLimit.ShareOf(
+            others.Select(other => Math.Min(other.CountedBytes, other.KeyHistoryBytes)).Append(Counted), all);
+    }
+
+    private void Search(in ReadView system)
+    {
+        _usage.ReturnedBytes = Math.Min(ReturnedChanges.BytesIn(system), _bytes / 2);
+        _usage.CountedBytes = Counted;
+        _searchedBytes = _bytes;
+    }
+}

@@ -1,0 +1,31 @@
+using KvStore.Core.Node.StateMachine.KeyHistories;
+
+namespace KvStore.Core.Node.Gc;
+
+/// <summary>Says what one pass drops of the histories of one policy.</summary>
+/// <param name="agedMs">The values that ended by this time are too old.</param>
+internal sealed class PolicyTrim(long agedMs)
+{
+    /// <summary>The time up to which changes go because of their size.</summary>
+    private long _lastMs;
+
+    /// <summary>How much must go of that very time. One entry may have most of a history.</summary>
+    private long _lastBytes;
+
+    /// <param name="parts">The <see cref="HistoryHead.Parts"/> of all its keys.</param>
+    public void ShrinkTo(long bytes, List<(long AtMs, long Bytes)> parts)
+    {
+        parts.Sort((a, b) => b.AtMs.CompareTo(a.AtMs));
+        var kept = 0L;
+        _lastMs = parts.Find(part => (kept += part.Bytes) > bytes).AtMs;
+        _lastBytes = parts.Where(part => part.AtMs >= _lastMs).Sum(part => part.Bytes) - bytes;
+    }
+
+    /// <summary>Call it once for each head.</summary>
+    public HistoryCutoff CutoffOf(HistoryHead head)
+    {
+        var changedMs = _lastBytes > 0 ? _lastMs : Math.Max(0, _lastMs - 1);
+        if (_lastBytes > 0) _lastBytes -= head.Parts().Where(part => part.AtMs == _lastMs).Sum(part => part.Bytes);
+        return new HistoryCutoff(Math.Max(changedMs, agedMs), changedMs);
+    }
+}

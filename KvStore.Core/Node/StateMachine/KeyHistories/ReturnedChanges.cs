@@ -1,0 +1,51 @@
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine.KeyHistories;
+
+/// <summary>Finds the changes that return a key to a record that its history has, as a rollback does.</summary>
+internal static class ReturnedChanges
+{
+    /// <summary>Returns their size. It reads all changes of a partition, and may block on the disk.</summary>
+    public static long BytesIn(in ReadView system)
+    {
+        var (bytes, keys) = (0L, HistoryHead.ItemKeys);
+        var ofHead = new List<Item>();
+        byte[] headId = [];
+        for (var records = system.Scan(keys.Start.Span, keys.End.Span, includeOverlay: false); records.MoveNext();)
+        {
+            if (records.Info.IsTombstone) continue;
+            if (!records.Key[..^sizeof(ushort)].SequenceEqual(headId))
+            {
+                bytes += BytesOf(ofHead);
+                ofHead.Clear();
+                headId = records.Key[..^sizeof(ushort)].ToArray();
+            }
+
+            var reader = new WireReader(records.Value);
+            var change = RecordedChange.DecodeStored(ref reader, out var value, out var hasValue);
+            ulong? hash = hasValue ? StableHash.Of(value, (long)(change.ExpiresAtMs ?? 0)) : null;
+            ofHead.Add(new Item(change.Revision.Index, hash, HistoryHead.BytesOf(records.Value)));
+        }
+
+        return bytes + BytesOf(ofHead);
+    }
+
+    private static long BytesOf(List<Item> items)
+    {
+        if (items.Count < 3) return 0;
+        var (bytes, seen, previous) = (0L, new HashSet<ulong>(), default(ulong?));
+        foreach (var item in items.OrderBy(item => item.Index))
+        {
+            if (item.Hash is { } hash && !seen.Add(hash) && hash != previous) bytes += item.Bytes;
+            previous = item.Hash;
+        }
+
+        return bytes;
+    }
+
+    /// <param name="Hash">Of the value and the expiry. Null without a value.</param>
+    private readonly record struct Item(ulong Index, ulong? Hash, int Bytes);
+}
