@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Etcd.Transport;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Etcd;
 
@@ -14,7 +15,27 @@ internal static class RangeMethod
     {
         var call = new EtcdCall { Range = await exchange.ReadAsync<RangeRequest>() ?? new RangeRequest(), Part = RangePart.First };
         var left = 0L;
-        while (call is not null) await node.CallAsync(exchange, call, TakeAsync);
+        await FetchAsync();
+        while (call is not null)
+        {
+            // Part of the response has left, so an overload or an election must not cut it off.
+            using var end = exchange.LinkEnd();
+            end.CancelAfter(Limits.StalledConnectionMs);
+            try
+            {
+                await exchange.RetryAsync(FetchAsync, end.Token);
+            }
+            catch (OperationCanceledException waiting) when (waiting.CancellationToken == end.Token)
+            {
+                throw EtcdException.TimedOut;
+            }
+        }
+
+        async Task<long> FetchAsync()
+        {
+            await node.CallAsync(exchange, call, TakeAsync);
+            return left;
+        }
 
         async ValueTask TakeAsync(ReadOnlyMemory<byte> encoded, RangeRest? rest)
         {

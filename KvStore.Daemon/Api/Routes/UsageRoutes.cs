@@ -18,7 +18,7 @@ internal static class UsageRoutes
 
     public static Route Sizes { get; } = new("GET", "/v1/sizes", "sizes", "Counts the keys and bytes of each folder under a prefix.", SizesAsync)
     {
-        Parameters = [Parameters.Prefix, s_delimiter, s_limit, Parameters.Timeout],
+        Parameters = [Parameters.Prefix, s_limit, Parameters.Timeout, s_delimiter],
         Successes = [new(200, "the largest folders and keys", (Success.Json, [SizesDocument.Schema]))],
     };
 

@@ -49,12 +49,12 @@ internal static class ConcurrencyMethods
         using var end = exchange.LinkEnd();
         for (var sent = (KeyValue?)null; ;)
         {
-            var leader = await WaitQueue.RetryAsync(exchange, () => ReadLeaderAsync(node, exchange, queue), end.Token);
+            var leader = await exchange.RetryAsync(() => ReadLeaderAsync(node, exchange, queue), end.Token);
             for (var follows = true; follows;)
             {
                 await SendAsync(leader);
                 var keys = leader.Kv is null ? queue.Owner : new RangeRequest { Key = leader.Kv.Key };
-                var changes = await WaitQueue.RetryAsync(exchange, () => ChangeWaiter.NextAsync(node, keys, leader.Header.Revision, end.Token), end.Token);
+                var changes = await exchange.RetryAsync(() => ChangeWaiter.NextAsync(node, keys, leader.Header.Revision, end.Token), end.Token);
                 var own = changes.TakeWhile(change => !change.Record.IsDeletion && change.Key.AsSpan().SequenceEqual(changes[0].Key)).ToList();
                 foreach (var change in own)
                 {

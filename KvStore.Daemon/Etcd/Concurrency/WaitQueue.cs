@@ -22,8 +22,6 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
     /// <summary>The TTL in seconds of the lease that etcd grants for a call without one.</summary>
     private const long DefaultTtl = 60;
 
-    private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
-
     /// <summary>How long an error waits for the withdrawal, which continues afterwards.</summary>
     private static readonly TimeSpan s_withdrawalWait = TimeSpan.FromSeconds(2);
 
@@ -48,7 +46,7 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
         try
         {
             end.Token.ThrowIfCancellationRequested();
-            var entered = await RetryAsync(exchange, () => WriteAsync(calls.Enter(lease, value)), end.Token);
+            var entered = await exchange.RetryAsync(() => WriteAsync(calls.Enter(lease, value)), end.Token);
             return await AwaitTurnAsync(entered, value, end.Token);
         }
         catch (OperationCanceledException) when (!left.IsCancellationRequested)
@@ -61,29 +59,6 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
             node.Waiters.Remove();
         }
     }
-
-    /// <summary>Repeats a step through an outage. As on etcd, only a stream that requires a leader ends then.</summary>
-    public static async Task<T> RetryAsync<T>(EtcdExchange exchange, Func<Task<T>> step, CancellationToken end)
-    {
-        while (true)
-        {
-            try
-            {
-                return await step();
-            }
-            catch (EtcdException failure) when (IsTransient(failure, exchange))
-            {
-                await Task.Delay(s_retryPause, end);
-            }
-        }
-    }
-
-    private static bool IsTransient(EtcdException failure, EtcdExchange exchange) => failure.Kind switch
-    {
-        EtcdFailure.NoLeader => !(exchange.IsStream && exchange.RequiresLeader),
-        EtcdFailure.TooManyRequests => true,
-        _ => failure.Code == GrpcCode.Unavailable,
-    };
 
     private async Task<long> GrantAsync()
     {
@@ -123,7 +98,7 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
                 end.ThrowIfCancellationRequested();
                 if (header is not null) return (place, header);
                 await Task.Delay(LeftOf(s_reclaimPause), end);
-                var reclaimed = await RetryAsync(exchange, () => WriteAsync(calls.Reclaim(place, value)), end);
+                var reclaimed = await exchange.RetryAsync(() => WriteAsync(calls.Reclaim(place, value)), end);
                 written = reclaimed.Succeeded ? reclaimed : throw SessionExpired;
             }
         }
@@ -149,8 +124,8 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
     {
         while (true)
         {
-            var seen = await RetryAsync(
-                exchange, () => node.CallAsync(exchange, calls.ReadPredecessor(place), TxnResponse.Parser), end);
+            var seen = await exchange.RetryAsync(
+                () => node.CallAsync(exchange, calls.ReadPredecessor(place), TxnResponse.Parser), end);
             if (!seen.Succeeded) throw SessionExpired;
             if (QueueCalls.OwnIn(seen).ModRevision != QueueCalls.OwnIn(written).ModRevision) return null;
             if (seen.Responses[^1].ResponseRange.Kvs is not [var last]) return seen.Header;
@@ -163,7 +138,7 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
             Task ChangeAsync(ByteString key)
             {
                 var (keys, after, token) = (new RangeRequest { Key = key }, seen.Header.Revision, watching.Token);
-                return RetryAsync(exchange, () => ChangeWaiter.NextAsync(node, keys, after, token), token);
+                return exchange.RetryAsync(() => ChangeWaiter.NextAsync(node, keys, after, token), token);
             }
         }
     }

@@ -30,7 +30,8 @@ internal static class HistoryBugs
             "change.EarliestMs <= LatestMs", "false"),
         Undo(
             "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Snapshots/PrefixRestore.cs",
-            "put with { Condition = condition }", "put with { Condition = condition with { Kind = ConditionKind.None } }"),
+            "plan.ConditionOf(put.Key.Span)",
+            "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null"),
         Undo(
             "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/Plans/RollbackPlan.cs",
             "_expired.Where(key => plan.Has(key.Span))", "_expired.Where(key => key.IsEmpty)"),

@@ -36,6 +36,13 @@ internal sealed class PlantedCatalogueTests
         .Where(text => text.StartsWith("return ", StringComparison.Ordinal) || text[^1] is ',' or '?' or ':' or '=' or '(' or '&' or '|')
         .ShouldBeEmpty();
 
+    /// <summary>An initializer ends with a brace, too, and would be guarded as a statement.</summary>
+    [Test]
+    public void No_statement_is_an_initializer() => PlantedCatalogue.All.SelectMany(bug => bug.Edits)
+        .Where(edit => edit.Original.EndsWith('}'))
+        .Where(edit => Source(edit.File)[edit.FindIn(Source(edit.File)) + edit.Original.Length] is ';' or ',' or ')')
+        .ShouldBeEmpty();
+
     [Test]
     public void All_bugs_fit_into_one_copy_of_the_sources()
     {
