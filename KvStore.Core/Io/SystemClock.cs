@@ -1,4 +1,4 @@
-using KvStore.Core.Primitives;
+using System.IO.Hashing;
 
 namespace KvStore.Core.Io;
 
@@ -17,7 +17,7 @@ public sealed class SystemClock : IClock
             {
                 using var file = new OsFileSystem().Open("/proc/sys/kernel/random/boot_id", FileOpenMode.Read);
                 Span<byte> id = stackalloc byte[36];
-                return file.Read(0, id) == id.Length ? StableHash.Of(id) : 0;
+                return file.Read(0, id) == id.Length ? XxHash3.HashToUInt64(id) : 0;
             }
             catch (IOException)
             {

@@ -52,7 +52,7 @@ public sealed class PeerAdmissionTests
     }
 
     [Test]
-    public async Task A_probe_that_times_out_admits_nobody_and_reports_no_clone()
+    public async Task A_probe_that_times_out_admits_no_peer_and_reports_no_clone()
     {
         var first = DialAsync(boot: 7);
         _probes[0].SetException(ScriptedProbes.TimeoutAt(s_peer.Address));
@@ -66,7 +66,7 @@ public sealed class PeerAdmissionTests
     }
 
     [Test]
-    public async Task Another_node_at_the_address_admits_nobody()
+    public async Task Another_node_at_the_address_admits_no_peer()
     {
         var lane = DialAsync(boot: 7);
         _probes[0].SetResult(AckOf(boot: 7) with { Incarnation = 5 });
