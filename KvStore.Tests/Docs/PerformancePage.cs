@@ -16,6 +16,8 @@ internal static class PerformancePage
     private static readonly BenchResults Workloads = BenchResults.Of("workloads");
     private static readonly BenchResults Sizes = BenchResults.Of("sizes");
 
+    private static string TeamCost => Cell(Sizes.Figure("strong put, 9 nodes: CPU over three clusters"), "×");
+
     public static string Block(string name) => name switch
     {
         "machine" => $"\n{BenchResults.Machine}\n",
@@ -43,7 +45,13 @@ internal static class PerformancePage
         "cliffs" => Table(
             ["store", "operation", "time", "compared with", "ratio"],
             [.. WorkloadsLike("^(kvd|etcd) ?[0-9.]*: (.*), over (.*)$").Select(CliffRow)]),
-        "sizes" => Table(["request", "3 nodes", "6 nodes", "9 nodes"], SizesRow("strong put"), SizesRow("fast put"), SizesRow("get")),
+        "sizes" => Table(
+            ["request", "3 nodes", "6 nodes", "9 nodes"],
+            SizesRow("strong put"),
+            SizesRow("strong put with one node down"),
+            SizesRow("fast put"),
+            SizesRow("get"))
+            + $"\nA strong put on nine nodes costs {TeamCost} the CPU of one on three separate clusters.\n",
         "growth" => Table(
             ["records", "500,000", "5,000,000"],
             GrowthRow("all nodes killed, until healthy", "s"),
@@ -124,7 +132,7 @@ internal static class PerformancePage
     {
         return [request, Cpu(3), Larger(6), Larger(9)];
 
-        string Cpu(int nodes) => Cell(Sizes.Figure($"{request}, {nodes} nodes: CPU"), "µs");
+        string Cpu(int nodes) => Cell(Sizes.Figure($"{request}, {nodes} nodes: CPU of"), "µs");
 
         string Larger(int nodes) => $"{Cpu(nodes)} ({Cell(Sizes.Figure($"{request}, {nodes} nodes: capacity"), "×")})";
     }
