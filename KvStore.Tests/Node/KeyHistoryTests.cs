@@ -207,7 +207,7 @@ internal sealed class KeyHistoryTests(bool isCold)
         Enable(Policy("a/"));
         Apply(Put("a/k", "secret"));
         Apply(Put("a/k", "fine"));
-        Next().ApplyWrite((ulong)_nowMs << 16, default, [new WriteOperation(WriteKind.Check, Records.Key("a/k"))], new HistoryNote(s_author, true).Encode());
+        Next().ApplyWrite((ulong)_nowMs << 16, default, [new WriteOperation(WriteKind.Check, Records.Key("a/k"))], new KeyHistoryNote(s_author, true).Encode());
 
         Changes("a/k").ShouldBe(["Purge fine"]);
         History("a/k").CompleteSinceMs.ShouldBe(_nowMs);
@@ -273,11 +273,11 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     private void Apply(params WriteOperation[] operations) =>
-        Next().ApplyWrite((ulong)_nowMs << 16, default, operations, new HistoryNote(s_author).Encode());
+        Next().ApplyWrite((ulong)_nowMs << 16, default, operations, new KeyHistoryNote(s_author).Encode());
 
-    private void Enable(params HistoryPolicy[] policies) => ApplyOwn(HistoryPolicyEntry.Of(new HistoryPolicies(policies) { Version = ++_version }));
+    private void Enable(params HistoryPolicy[] policies) => ApplyOwn(KeyHistoryPolicyEntry.Of(new HistoryPolicies(policies) { Version = ++_version }));
 
-    private void Trim(string key, long endedMs) => ApplyOwn(KeyHistoryTrimEntry.Of([(Records.Key(key), new HistoryCutoff(endedMs, 0))]));
+    private void Trim(string key, long endedMs) => ApplyOwn(KeyHistoryTrimEntry.Of([(Records.Key(key), new KeyHistoryCutoff(endedMs, 0))]));
 
     private void ApplyOwn(byte[] payload)
     {

@@ -228,6 +228,6 @@ internal sealed class RetentionTests
     private static IEnumerable<long> OldestRows(SimCluster cluster) => cluster.Running.Select(node =>
     {
         using var view = node.StoreOf(cluster.PartitionOf(Key))!.PinBoth();
-        return new HistoryView(view, mayWait: true).OldestRow();
+        return new EtcdHistoryView(view, mayWait: true).OldestRow();
     });
 }

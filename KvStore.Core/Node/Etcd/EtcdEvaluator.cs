@@ -24,7 +24,7 @@ internal static class EtcdEvaluator
 
     /// <param name="call">It has passed <see cref="EtcdValidation"/>.</param>
     /// <exception cref="EtcdException">The call fails, and has no effect.</exception>
-    public static CallResult Run(EtcdCall call, HistoryView history, CallInputs inputs)
+    public static CallResult Run(EtcdCall call, EtcdHistoryView history, CallInputs inputs)
     {
         var leases = new LeaseCalls(history, call.Prefixes);
         var transaction = new Transaction(new Keyspace(history, inputs.Check), leases, inputs.Counts);
@@ -64,26 +64,26 @@ internal static class EtcdEvaluator
         return ResultOf(transaction, response, (range, header) => range.Header = call.Part == RangePart.Later ? null : header) with { Rest = rest };
     }
 
-    private static CallResult Enable(HistoryView history, long? firstRevision)
+    private static CallResult Enable(EtcdHistoryView history, long? firstRevision)
     {
         var row = new ByteBuffer();
-        HistoryRow.First.Encode(row);
-        if (firstRevision is not { } revision) return SystemPut(HistoryRow.NewestKey, row.Written.ToArray());
+        EtcdHistoryRow.First.Encode(row);
+        if (firstRevision is not { } revision) return SystemPut(EtcdHistoryRow.NewestKey, row.Written.ToArray());
         var state = RevisionState.At(revision, history.Index);
-        if (revision > HistoryRow.FirstRevision) return SystemPut(HistoryRow.NewestKey, state.Encode());
-        var first = SystemPut(HistoryRow.NewestKey, (state with { Revision = HistoryRow.FirstRevision, Floor = 0 }).Encode());
-        return first with { Writes = [.. first.Writes, new WriteOperation(WriteKind.Put, HistoryRow.KeyOf(HistoryRow.FirstRevision), row.Written.ToArray())] };
+        if (revision > EtcdHistoryRow.FirstRevision) return SystemPut(EtcdHistoryRow.NewestKey, state.Encode());
+        var first = SystemPut(EtcdHistoryRow.NewestKey, (state with { Revision = EtcdHistoryRow.FirstRevision, Floor = 0 }).Encode());
+        return first with { Writes = [.. first.Writes, new WriteOperation(WriteKind.Put, EtcdHistoryRow.KeyOf(EtcdHistoryRow.FirstRevision), row.Written.ToArray())] };
     }
 
     /// <summary>The primary drops the rows a little later, when running watches have read them.</summary>
-    private static CallResult Compact(long revision, HistoryView history)
+    private static CallResult Compact(long revision, EtcdHistoryView history)
     {
         if (revision > history.Revision) throw EtcdException.FutureRevision;
         if (revision == 0 && history.Compacted == 0) return new CallResult(Empty);
         if (revision <= history.Compacted) throw EtcdException.Compacted;
         var value = new byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(value, revision);
-        return SystemPut(HistoryRow.CompactedKey, value);
+        return SystemPut(EtcdHistoryRow.CompactedKey, value);
     }
 
     private static CallResult SystemPut(byte[] key, byte[] value) => new(Empty) { Writes = [new WriteOperation(WriteKind.Put, key, value)], IsSystem = true };

@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Etcd;
 /// Gets the number of records that were read so far, and throws to end the call. A call may name thousands of ranges, and
 /// each may hold millions of keys.
 /// </param>
-internal sealed class Keyspace(HistoryView history, Action<long> check)
+internal sealed class Keyspace(EtcdHistoryView history, Action<long> check)
 {
     /// <summary>A response must fit into a frame.</summary>
     public const int MaxResponseBytes = 15 << 20;
@@ -30,7 +30,7 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
     /// <summary>Takes a record, and returns whether the next one is wanted.</summary>
     public delegate bool Visitor(in RecordView record);
 
-    public HistoryView History => history;
+    public EtcdHistoryView History => history;
 
     public bool HasWrites => _written.Count + _deleted.Count > 0;
 
@@ -71,7 +71,7 @@ internal sealed class Keyspace(HistoryView history, Action<long> check)
             else if (stored.Info is { IsPerishable: false } info && (revision > 0 || !IsDeleted(stored.Key)))
             {
                 var value = wantsValue() ? stored.Value : default;
-                if (!visit(new RecordView(stored.Key, HistoryRow.RevisionsOf(info.Revisions), info.Lease, value, stored.ValueBytes))) return;
+                if (!visit(new RecordView(stored.Key, EtcdHistoryRow.RevisionsOf(info.Revisions), info.Lease, value, stored.ValueBytes))) return;
             }
 
             if (order >= 0) hasStored = stored.MoveNext();

@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Etcd;
 /// with prefixes may use a lease only if it has all the lease's keys.
 /// </summary>
 /// <param name="prefixes">Those of the caller's token. None allow all keys.</param>
-internal sealed class LeaseCalls(HistoryView history, IList<ByteString> prefixes)
+internal sealed class LeaseCalls(EtcdHistoryView history, IList<ByteString> prefixes)
 {
     private static readonly byte[] s_name = EtcdKeys.Prefix.ToArray();
 

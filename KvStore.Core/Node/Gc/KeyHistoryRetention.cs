@@ -48,12 +48,12 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         var topology = context.Topology;
         _seen = led.Store.KeyHistoryIndex;
         using var system = led.Store.PinSystem();
-        var policies = HistoryState.PoliciesIn(system);
-        var bytes = led.Status.Usage.KeyHistoryBytes = HistoryState.BytesIn(system);
+        var policies = KeyHistoryState.PoliciesIn(system);
+        var bytes = led.Status.Usage.KeyHistoryBytes = KeyHistoryState.BytesIn(system);
         _checkNs = bytes > 0 ? context.NowNs + CheckIntervalNs : long.MaxValue;
         if (topology.Version > policies.Version && !policies.HasRulesOf(topology.Histories))
         {
-            Propose([HistoryPolicyEntry.Of(topology.Histories with { Version = topology.Version })]);
+            Propose([KeyHistoryPolicyEntry.Of(topology.Histories with { Version = topology.Version })]);
             return;
         }
 
@@ -89,7 +89,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         var bytes = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
         foreach (var (policy, parts) in freed) _trims![policy.Prefix].ShrinkTo(bytes, parts);
 
-        bool Measure(HistoryHead head)
+        bool Measure(KeyHistoryHead head)
         {
             if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy)) freed[policy].AddRange(head.Parts());
             return true;
@@ -98,7 +98,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
 
     private void ContinuePass(in ReadView system, HistoryPolicies policies)
     {
-        var entries = new List<List<(byte[], HistoryCutoff)>>();
+        var entries = new List<List<(byte[], KeyHistoryCutoff)>>();
         var room = 0;
         _cursor = HeadScan.Step(system, [], _cursor, head =>
         {

@@ -12,7 +12,7 @@ internal sealed class PolicyTrim(long agedMs)
     /// <summary>How much must go of that very time. One entry may have most of a history.</summary>
     private long _lastBytes;
 
-    /// <param name="parts">The <see cref="HistoryHead.Parts"/> of all its keys.</param>
+    /// <param name="parts">The <see cref="KeyHistoryHead.Parts"/> of all its keys.</param>
     public void ShrinkTo(long bytes, List<(long AtMs, long Bytes)> parts)
     {
         parts.Sort((a, b) => b.AtMs.CompareTo(a.AtMs));
@@ -22,10 +22,10 @@ internal sealed class PolicyTrim(long agedMs)
     }
 
     /// <summary>Call it once for each head.</summary>
-    public HistoryCutoff CutoffOf(HistoryHead head)
+    public KeyHistoryCutoff CutoffOf(KeyHistoryHead head)
     {
         var changedMs = _lastBytes > 0 ? _lastMs : Math.Max(0, _lastMs - 1);
         if (_lastBytes > 0) _lastBytes -= head.Parts().Where(part => part.AtMs == _lastMs).Sum(part => part.Bytes);
-        return new HistoryCutoff(Math.Max(changedMs, agedMs), changedMs);
+        return new KeyHistoryCutoff(Math.Max(changedMs, agedMs), changedMs);
     }
 }

@@ -66,7 +66,7 @@ internal sealed class RetentionService(NodeContext context, ReplicaMap replicaMa
     private IRetention[] RetentionsOf(LocalReplica held) =>
     [
         new KeyHistoryRetention(context, new(context, new(context, heartbeats, held), replicaMap, held), held),
-        .. held.Id == _etcd ? [new HistoryRetention(context, new(context, heartbeats, held), held)]
+        .. held.Id == _etcd ? [new EtcdHistoryRetention(context, new(context, heartbeats, held), held)]
             : Array.Empty<IRetention>(),
         new RecordRetention(context, held),
     ];

@@ -58,7 +58,7 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
 
 /// <summary>
 /// The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are absolute. A
-/// <see cref="HistoryNote"/> may follow.
+/// <see cref="KeyHistoryNote"/> may follow.
 /// </summary>
 public static class EntryOperations
 {
@@ -98,7 +98,7 @@ public static class EntryOperations
         }
 
         // An etcd transaction may attach its keys to several leases.
-        return HistoryNote.IsWellFormed(rest) && !(changesLease && In(payload, start).MixLeases);
+        return KeyHistoryNote.IsWellFormed(rest) && !(changesLease && In(payload, start).MixLeases);
     }
 
     /// <summary>Names what only a newer release knows of the operations, or returns null.</summary>

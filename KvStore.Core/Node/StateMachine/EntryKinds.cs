@@ -31,8 +31,8 @@ internal static class EntryKinds
         (EntryKind.Merge, new MergeEntry()),
         (EntryKind.GcHorizon, new GcHorizonEntry()),
         (EntryKind.Hash, new HashEntry()),
-        (EntryKind.HistoryTrim, new HistoryTrimEntry()),
-        (EntryKind.HistoryPolicy, new HistoryPolicyEntry()),
+        (EntryKind.HistoryTrim, new EtcdHistoryTrimEntry()),
+        (EntryKind.HistoryPolicy, new KeyHistoryPolicyEntry()),
         (EntryKind.KeyHistoryTrim, new KeyHistoryTrimEntry()));
 
     /// <summary>Returns the handler of an entry, or null if this release does not know its kind.</summary>

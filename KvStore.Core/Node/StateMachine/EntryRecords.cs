@@ -56,5 +56,5 @@ internal abstract class EntryRecords(LogIndex index)
 
     protected abstract void ReadTables(PartitionStore store);
 
-    protected HistoryPolicies ReadPolicies(PartitionStore store) => Policies = HistoryState.PoliciesOf(store, mayWait: true)!;
+    protected HistoryPolicies ReadPolicies(PartitionStore store) => Policies = KeyHistoryState.PoliciesOf(store, mayWait: true)!;
 }

@@ -42,7 +42,7 @@ internal sealed class MergeRecords : EntryRecords
     public static MergeRecords? FromMemory(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload)
     {
         var records = new MergeRecords(index, payload);
-        return HistoryState.PoliciesOf(store, mayWait: false) is { } policies && records.TryRead(store, policies, mayWait: false) ? records : null;
+        return KeyHistoryState.PoliciesOf(store, mayWait: false) is { } policies && records.TryRead(store, policies, mayWait: false) ? records : null;
     }
 
     protected override void ReadTables(PartitionStore store) => TryRead(store, ReadPolicies(store), mayWait: true);

@@ -44,7 +44,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>The entry before the planned one.</summary>
     public LogIndex Applied => store.Applied.Index;
 
-    public PlannedHistory History => field ??= new PlannedHistory(this);
+    public PlannedEtcdHistory History => field ??= new PlannedEtcdHistory(this);
 
     /// <summary>Null if the partition has no history policy.</summary>
     public PlannedKeyHistory? KeyHistory => policies.IsEmpty ? null : field ??= new PlannedKeyHistory(this, policies);
@@ -119,7 +119,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
 
     /// <summary>Stores the record or tombstone of a prepared key.</summary>
     /// <param name="value">It must not change afterwards.</param>
-    /// <param name="deleted">See <see cref="PlannedHistory.Put"/>.</param>
+    /// <param name="deleted">See <see cref="PlannedEtcdHistory.Put"/>.</param>
     public void Put(
         IRecordWriter output, in CommittedEntry entry, byte[] key, byte[]? value, in RecordInfo info, bool byLease = false, HistoryRecord? deleted = null)
     {
@@ -127,7 +127,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         KeyHistory?.Put(key, value, info);
     }
 
-    /// <summary>Writes the histories after the last record, and returns what <see cref="PlannedHistory.Apply"/> does.</summary>
+    /// <summary>Writes the histories after the last record, and returns what <see cref="PlannedEtcdHistory.Apply"/> does.</summary>
     public long Finish(in CommittedEntry entry, WriteOperations operations)
     {
         var revision = _staged is null ? WriteHistories(store, entry, operations) : _stagedRevision;
@@ -147,7 +147,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         });
     }
 
-    /// <inheritdoc cref="PlannedHistory.Apply"/>
+    /// <inheritdoc cref="PlannedEtcdHistory.Apply"/>
     public long Apply(in CommittedEntry entry)
     {
         if (_staged is null) PutAll(store, entry);
@@ -157,7 +157,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
 
     private long WriteHistories(IRecordWriter output, in CommittedEntry entry, WriteOperations operations)
     {
-        KeyHistory?.Write(output, entry, HistoryNote.Of(operations));
+        KeyHistory?.Write(output, entry, KeyHistoryNote.Of(operations));
         return History.Apply(output, entry);
     }
 

@@ -50,7 +50,7 @@ internal sealed class WriteEntry : EntryHandler
         var nowMs = (long)(entry.LogTime >> 16);
         var isAwaited = entry.IsAwaited || header.HasId;
         var isDecided = false;
-        if (HistoryState.PoliciesFor(store, records) is not { } policies) return false;
+        if (KeyHistoryState.PoliciesFor(store, records) is not { } policies) return false;
         if (header.HasId && !IdempotencyTable.TryJudge(store, payload, nowMs, read, out isDecided, ref outcome)) return false;
         if (!isDecided && DependsOnRecords(payload, isAwaited) && !TryEvaluate(store, payload, nowMs, isAwaited, read, out outcome)) return false;
 

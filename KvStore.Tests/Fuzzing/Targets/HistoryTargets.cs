@@ -19,9 +19,9 @@ internal static class HistoryTargets
         Target("history-request", ["HistoryRequest.Decode"], r => Bytes(RandomRequest(r).Encode), b => Bytes(HistoryRequest.Decode(b.Span).Encode)),
         Target("history-reply", ["HistoryReply.Decode", "HistoryChange.DecodeAll", "HistoryChange.DecodeWithin", "HistoryRecord.Decode"],
             r => Bytes(RandomReply(r).Encode), b => Bytes(HistoryReply.Decode(b.Span).Encode)),
-        Target("history-row", ["HistoryRow.Decode"],
-            r => Encoded(new HistoryRow(new LogIndex(U64(r)), r.Next(5) == 0 ? null : [.. RandomList(r, 4, RandomChange)])),
-            b => Encoded(HistoryRow.Decode(b.Span, new KeyRange(default, s_afterAllKeys)))),
+        Target("history-row", ["EtcdHistoryRow.Decode"],
+            r => Encoded(new EtcdHistoryRow(new LogIndex(U64(r)), r.Next(5) == 0 ? null : [.. RandomList(r, 4, RandomChange)])),
+            b => Encoded(EtcdHistoryRow.Decode(b.Span, new KeyRange(default, s_afterAllKeys)))),
         Target("deleted-ranges", ["DeletedRanges.Decode"],
             r => Encoded(new DeletedRanges(r.Next(), r.Next(), [.. RandomList(r, 4, one => (new KeyRange(Blob(one, 9), Blob(one, 9)), one.NextInt64()))])),
             b => Encoded(DeletedRanges.Decode(b.Span))),
@@ -37,7 +37,7 @@ internal static class HistoryTargets
         RoundTrips = true,
     };
 
-    private static byte[] Encoded(HistoryRow row)
+    private static byte[] Encoded(EtcdHistoryRow row)
     {
         var output = SpareBuffers.Rent();
         row.Encode(output);

@@ -160,9 +160,9 @@ internal static class PeerTargets
     /// <summary>An entry of any kind, as a leader makes it.</summary>
     public static byte[] RandomEntry(Random random)
     {
-        if (random.Next(10) == 0) return HistoryTrimEntry.Of(random.Next(100), DeletedRanges.At(random.Next(9)), [HistoryRow.KeyOf(random.Next(9))]);
-        if (random.Next(10) == 0) return HistoryPolicyEntry.Of(RandomHistories.Policies(random));
-        if (random.Next(10) == 0) return KeyHistoryTrimEntry.Of([(RandomBytes(random, random.Next(1, 9)), new HistoryCutoff(random.NextInt64(), 7))]);
+        if (random.Next(10) == 0) return EtcdHistoryTrimEntry.Of(random.Next(100), DeletedRanges.At(random.Next(9)), [EtcdHistoryRow.KeyOf(random.Next(9))]);
+        if (random.Next(10) == 0) return KeyHistoryPolicyEntry.Of(RandomHistories.Policies(random));
+        if (random.Next(10) == 0) return KeyHistoryTrimEntry.Of([(RandomBytes(random, random.Next(1, 9)), new KeyHistoryCutoff(random.NextInt64(), 7))]);
         var kind = (EntryKind)random.Next(6);
         return BytesOf(buffer =>
         {
@@ -177,7 +177,7 @@ internal static class PeerTargets
             var count = random.Next(1, 5);
             BitConverter.TryWriteBytes(buffer.Take(2), (ushort)count);
             for (; count > 0; count--) AddOperation(buffer, random, hasConditions: kind == EntryKind.Write);
-            if (random.Next(4) == 0) buffer.Append(new HistoryNote(RandomHistories.Author(random)).Encode());
+            if (random.Next(4) == 0) buffer.Append(new KeyHistoryNote(RandomHistories.Author(random)).Encode());
         });
     }
 
@@ -217,7 +217,7 @@ internal static class PeerTargets
         BitConverter.TryWriteBytes(buffer.Take(sizeof(ushort)), count);
         var operations = isMerge ? EntryOperations.OfMerge(input.Span) : EntryOperations.Of(input.Span);
         foreach (var operation in operations) buffer.Append(operation.Encoded);
-        if (HistoryNote.IsWellFormed(operations.Trailer) && HistoryNote.Of(operations).Author is not null) buffer.Append(operations.Trailer);
+        if (KeyHistoryNote.IsWellFormed(operations.Trailer) && KeyHistoryNote.Of(operations).Author is not null) buffer.Append(operations.Trailer);
         return new Decoded($"{count}", buffer.Written.ToArray());
     }
 

@@ -32,7 +32,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
     private List<KvNode> Holders => [.. cluster.Running.Where(node => node.Replicas.Any(replica => replica.Id == Partition))];
 
     /// <summary>Whether rows leave by age during a run.</summary>
-    public static bool HasShortHistory(SimCluster cluster) => cluster.Options.EtcdHistoryMs < HistoryRow.SlotMs;
+    public static bool HasShortHistory(SimCluster cluster) => cluster.Options.EtcdHistoryMs < EtcdHistoryRow.SlotMs;
 
     /// <summary>Runs the world until the watchers have caught up, and checks then.</summary>
     /// <param name="isFaultless">Whether every call must have been served.</param>
@@ -43,7 +43,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
         var newest = Holders.MaxBy(node => node.Storage.Find(Partition)!.Applied.Index)!;
 
         // Wrong clocks that outvote the right ones can move log time so far that rows expire. Then there is no order to compare with.
-        if (newest.Storage.Find(Partition)!.Applied.TimeMs >= _beganMs + HistoryRow.SlotMs) return [];
+        if (newest.Storage.Find(Partition)!.Applied.TimeMs >= _beganMs + EtcdHistoryRow.SlotMs) return [];
         var order = new SerialOrder();
         if (ReadRows(newest, order) is { } broken) return [new Violation("etcd-rows", broken)];
         var authors = new RowAuthors(History, order);
@@ -81,14 +81,14 @@ internal sealed class EtcdChecker(SimCluster cluster)
     private long RevisionOn(KvNode node)
     {
         using var view = node.Coordinator.Reads.PinBoth(Partition);
-        return new HistoryView(view, mayWait: true).Revision;
+        return new EtcdHistoryView(view, mayWait: true).Revision;
     }
 
     /// <summary>Returns what is wrong with the rows, or null. The check of convergence compares those of the other replicas.</summary>
     private string? ReadRows(KvNode node, SerialOrder order)
     {
         using var view = node.Coordinator.Reads.PinBoth(Partition);
-        for (var history = new HistoryView(view, mayWait: true); order.Last < history.Revision;)
+        for (var history = new EtcdHistoryView(view, mayWait: true); order.Last < history.Revision;)
         {
             var next = order.Last + 1;
             var row = RowRecorder.Read(history, next) ?? (next < history.Compacted || HasShortHistory(cluster) ? Rows.Find(next) : null);

@@ -26,7 +26,7 @@ internal sealed class EtcdCluster : IDisposable
     public IEnumerable<long> OldestRows => Cluster.Running.Select(node =>
     {
         using var view = node.StoreOf(Cluster.PartitionOf("{etcd}"))!.PinBoth();
-        return new HistoryView(view, mayWait: true).OldestRow();
+        return new EtcdHistoryView(view, mayWait: true).OldestRow();
     });
 
     /// <exception cref="EtcdException">The call has failed.</exception>

@@ -16,7 +16,7 @@ internal sealed class RowRecorder(SimCluster cluster)
     public List<HistoryChange>? Find(long revision) => _rows.GetValueOrDefault(revision);
 
     /// <summary>Returns the changes of all parts of a row, or null if it is gone.</summary>
-    public static List<HistoryChange>? Read(HistoryView history, long revision)
+    public static List<HistoryChange>? Read(EtcdHistoryView history, long revision)
     {
         var changes = new List<HistoryChange>();
         var rows = new RowCursor(history, revision);
@@ -34,7 +34,7 @@ internal sealed class RowRecorder(SimCluster cluster)
             try
             {
                 using var view = store.PinBoth();
-                var history = new HistoryView(view, mayWait: true);
+                var history = new EtcdHistoryView(view, mayWait: true);
                 while (_rows.Count < history.Revision && Read(history, _rows.Count + 1) is { } row) _rows[_rows.Count + 1] = row;
                 if (_rows.Count == history.Revision) _seen = store.Applied.Index;
             }

@@ -12,7 +12,7 @@ internal static class StoredHistories
     public static long CheckSizes(PartitionStore store)
     {
         using var system = store.PinSystem();
-        var (heads, stored) = (new List<HistoryHead>(), new List<(string, int)>());
+        var (heads, stored) = (new List<KeyHistoryHead>(), new List<(string, int)>());
         byte[] cursor = [];
         do
         {
@@ -24,12 +24,12 @@ internal static class StoredHistories
         }
         while (cursor.Length > 0);
         for (var records = system.Scan("v"u8, "w"u8, includeOverlay: false); records.MoveNext();)
-            if (!records.Info.IsTombstone) stored.Add((Convert.ToHexString(records.Key), HistoryHead.BytesOf(records.Value)));
+            if (!records.Info.IsTombstone) stored.Add((Convert.ToHexString(records.Key), KeyHistoryHead.BytesOf(records.Value)));
 
         heads.SelectMany(head => head.Items, (head, item) => (Convert.ToHexString(head.KeyOf(item.Slot)), item.Bytes))
             .OrderBy(item => item.Item1, StringComparer.Ordinal).ShouldBe(stored);
-        HistoryState.BytesIn(system).ShouldBe(heads.Sum(head => head.Bytes));
-        return HistoryState.BytesIn(system);
+        KeyHistoryState.BytesIn(system).ShouldBe(heads.Sum(head => head.Bytes));
+        return KeyHistoryState.BytesIn(system);
     }
 
     public static UInt128 DigestOf(PartitionStore store)

@@ -49,7 +49,7 @@ internal static class EtcdBugs
         new("provisional-revision-kept", "a response has the revision that its writes have got",
             new PlantedEdit("KvStore.Core/Node/Etcd/Transaction.cs", "if (record.ModRevision == provisional) record.ModRevision = revision;", "")),
         new("lease-end-without-row", "the end of a lease has a row",
-            new PlantedEdit(History + "PlannedHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
+            new PlantedEdit(History + "PlannedEtcdHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
         new("merge-without-row", "a merge has a row",
             new PlantedEdit("KvStore.Core/Node/StateMachine/MergeApplier.cs", "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
         new("page-skips-revision", "a page that has waited in vain covers no revision",

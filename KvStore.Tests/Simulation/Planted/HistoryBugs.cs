@@ -8,9 +8,9 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class HistoryBugs
 {
     private const string Folder = "KvStore.Core/Node/StateMachine/KeyHistories/";
-    private const string Head = Folder + "HistoryHead.cs";
+    private const string Head = Folder + "KeyHistoryHead.cs";
     private const string Plan = Folder + "PlannedKeyHistory.cs";
-    private const string Policy = Folder + "HistoryPolicyEntry.cs";
+    private const string Policy = Folder + "KeyHistoryPolicyEntry.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [

@@ -146,7 +146,7 @@ public sealed class PendingWrite
 
     public int EntryLength { get; }
 
-    /// <summary>The size of the <see cref="HistoryNote"/> at the end of the entry, or 0.</summary>
+    /// <summary>The size of the <see cref="KeyHistoryNote"/> at the end of the entry, or 0.</summary>
     internal int NoteBytes { get; init; }
 
     /// <summary>When the leader gave it to the log (ns since boot).</summary>
@@ -178,7 +178,7 @@ public sealed class PendingWrite
 
     /// <summary>Creates a strong write that this node makes itself.</summary>
     /// <param name="owner">The owner of the leases that it grants.</param>
-    /// <param name="note">An encoded <see cref="HistoryNote"/>, or nothing.</param>
+    /// <param name="note">An encoded <see cref="KeyHistoryNote"/>, or nothing.</param>
     internal static PendingWrite Of(
         ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion,
         string owner = "", ReadOnlySpan<byte> note = default)

@@ -90,7 +90,7 @@ internal sealed class WriteAdmission(
         {
             if (operation.ExpiryMs == 0 || !EtcdKeys.Contains(operation.Key)) continue;
             using var system = store.PinSystem();
-            return system.FindInMemory(HistoryRow.NewestKey, includeOverlay: false, out _) == Lookup.Found;
+            return system.FindInMemory(EtcdHistoryRow.NewestKey, includeOverlay: false, out _) == Lookup.Found;
         }
 
         return false;

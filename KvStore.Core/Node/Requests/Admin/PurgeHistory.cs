@@ -41,7 +41,7 @@ internal readonly ref struct PurgeHistory(byte[] key) : IRequest<PurgeHistory>
 
         protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
         {
-            var note = (HistoryNote.At(Coordinator.ThisNode, Author) with { IsPurge = true }).Encode();
+            var note = (KeyHistoryNote.At(Coordinator.ThisNode, Author) with { IsPurge = true }).Encode();
             var write = PendingWrite.Of([new WriteOperation(WriteKind.Check, key)], Partition, isSystem: false, DeadlineNs, this, note: note);
             if (shard.TryPostWrite(write)) return true;
             write.Release();

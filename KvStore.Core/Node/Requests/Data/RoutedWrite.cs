@@ -99,7 +99,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     {
         var view = WriteRequestView.Decode(body);
         var encoded = LeaseRecords.WithOwner(view, _hasGrant ? Author?.TokenName ?? "" : "");
-        var note = _hasHistory ? HistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
+        var note = _hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
         var start = EntryOperations.Start + EntryId.SizeFor(view.RequestId);
         var write = new PendingWrite(start + encoded.Length + note.Length)
         {

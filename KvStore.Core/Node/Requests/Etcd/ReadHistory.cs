@@ -42,14 +42,14 @@ public readonly ref struct ReadHistory : IRequest<ReadHistory>
         private void ReadPage()
         {
             using var view = Coordinator.Reads.PinBoth(Partition);
-            var history = new HistoryView(view, mayWait: true);
+            var history = new EtcdHistoryView(view, mayWait: true);
             if (history.Revision == 0)
             {
                 EndWithError(KvError.NotFound, "the cluster keeps no history yet: set etcd.listen on a node to turn it on for the keys under {etcd}");
                 return;
             }
 
-            var page = HistoryPage.Read(history, request, Coordinator.Reads.Status(Partition)?.Read().Term ?? default);
+            var page = EtcdHistoryPage.Read(history, request, Coordinator.Reads.Status(Partition)?.Read().Term ?? default);
             var isEarly = request is { IsAt: false, IsLogIndex: false } && request.Revision > history.Revision;
             var waits = isEarly && Coordinator.ThisNode.NowNs < WaitEndsNs;
             if (!waits || !Coordinator.ShardOf(Partition).TryPostRead(NextEntry(view.Records.ReadIndex, page))) Send(page);

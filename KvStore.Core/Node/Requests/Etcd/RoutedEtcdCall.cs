@@ -206,7 +206,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     {
         if (mayWait && IsLate()) throw EtcdException.TimedOut;
         using var view = Coordinator.Reads.PinBoth(Partition);
-        var history = new HistoryView(view, mayWait);
+        var history = new EtcdHistoryView(view, mayWait);
         _revision = history.Revision;
         try
         {
@@ -231,7 +231,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         var (policies, owner) = (Coordinator.ThisNode.Topology.Histories, call.LeaseGrant is null ? null : Author?.TokenName);
         var hasHistory = !policies.IsEmpty && Array.Exists(
             result.Writes, operation => operation.Kind == WriteOperationView.DeleteRange || policies.Find(operation.Key.Span) is not null);
-        var note = hasHistory ? HistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
+        var note = hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
         var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
         write.Latch = latch;
         if (Shard.TryPostWrite(write)) return true;
@@ -253,7 +253,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             ClusterId = call.ClusterId,
             MemberId = call.MemberId,
-            Revision = Math.Max(revision, HistoryRow.FirstRevision),
+            Revision = Math.Max(revision, EtcdHistoryRow.FirstRevision),
             RaftTerm = term,
         }), result.Rest, Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? index : 0);
         Send(reply, KvError.None, result.Writes.Length > 0 ? Outcome.Applied : Outcome.None);

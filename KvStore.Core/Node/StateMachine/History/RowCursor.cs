@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.History;
 
 /// <summary>Reads the rows of the history in order, one part at a time. It may block on the disk.</summary>
-internal ref struct RowCursor(HistoryView history, long revision, int part = 0)
+internal ref struct RowCursor(EtcdHistoryView history, long revision, int part = 0)
 {
     /// <summary>A scan costs about as much to open as so many lookups, and little afterwards.</summary>
     private const int LookupsBeforeScan = 32;
@@ -41,15 +41,15 @@ internal ref struct RowCursor(HistoryView history, long revision, int part = 0)
         RecordInfo info;
         if (_isScanning)
         {
-            if (!_scan.MoveNext() || !HistoryRow.IsKeyOf(_scan.Key, Revision, Part) || (info = _scan.Info).IsTombstone) return false;
+            if (!_scan.MoveNext() || !EtcdHistoryRow.IsKeyOf(_scan.Key, Revision, Part) || (info = _scan.Info).IsTombstone) return false;
             _value = _scan.Value;
         }
         else if (!history.TryFindRow(Revision, Part, withValue: true, out info, out _value)) return false;
 
-        Parts = HistoryRow.PartsOf(info);
-        return HistoryRow.IsComplete(_value);
+        Parts = EtcdHistoryRow.PartsOf(info);
+        return EtcdHistoryRow.IsComplete(_value);
     }
 
     /// <summary>Returns the changes of the current part that lie in a range. Call it before any other read of a system record.</summary>
-    public readonly List<HistoryChange> ChangesIn(KeyRange keys) => HistoryRow.Decode(_value, keys).Changes!;
+    public readonly List<HistoryChange> ChangesIn(KeyRange keys) => EtcdHistoryRow.Decode(_value, keys).Changes!;
 }

@@ -13,7 +13,7 @@ internal static class WatchResume
 {
     /// <summary>Returns the page from the start up to the watch's first change in the kept rows. Null if there is no proof.</summary>
     /// <param name="oldest">The first row behind the gap.</param>
-    public static HistoryReply? Try(HistoryView history, KeyRange keys, long start, long oldest, HistoryReply reply)
+    public static HistoryReply? Try(EtcdHistoryView history, KeyRange keys, long start, long oldest, HistoryReply reply)
     {
         var isNeverDeleted = history.Deleted?.Excludes(keys, start, oldest) == true;
         if (!isNeverDeleted && !keys.IsKey) return null;
@@ -21,9 +21,9 @@ internal static class WatchResume
         var (puts, bytes, next) = (new List<HistoryChange>(), 0L, history.Revision + 1);
         for (var stored = history.ForLongWork()!.Scan(keys.Start.Span, keys.End.Span); stored.MoveNext();)
         {
-            var (info, mod) = (stored.Info, HistoryRow.RevisionsOf(stored.Info.Revisions).Mod);
+            var (info, mod) = (stored.Info, EtcdHistoryRow.RevisionsOf(stored.Info.Revisions).Mod);
             if (info.IsPerishable || mod >= oldest || (mod < start && isNeverDeleted)) continue;
-            if (!Take(stored.Key.ToArray(), HistoryRow.RecordOf(info.Revision, 0, info.Revisions, info.Lease, stored.Value.ToArray())!)) return null;
+            if (!Take(stored.Key.ToArray(), EtcdHistoryRow.RecordOf(info.Revision, 0, info.Revisions, info.Lease, stored.Value.ToArray())!)) return null;
             if (keys.IsKey) return isNeverDeleted ? reply with { Changes = puts } : null;
         }
 
@@ -45,10 +45,10 @@ internal static class WatchResume
         bool Take(byte[] key, HistoryRecord record)
         {
             isNeverDeleted |= record.CreateRevision <= start;
-            if (record.ModRevision < start || record.ModRevision == HistoryRow.FirstRevision) return true;
+            if (record.ModRevision < start || record.ModRevision == EtcdHistoryRow.FirstRevision) return true;
             puts.Add(new HistoryChange(key, record, Previous: null));
             bytes += puts[^1].Size;
-            return record.ModRevision == start && record.Value is not null && bytes <= HistoryRow.MaxPartBytes;
+            return record.ModRevision == start && record.Value is not null && bytes <= EtcdHistoryRow.MaxPartBytes;
         }
     }
 }

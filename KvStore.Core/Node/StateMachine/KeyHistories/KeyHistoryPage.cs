@@ -14,7 +14,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     /// <summary>A page ends after it has read so many bytes.</summary>
     private const int PageBytes = 1 << 20;
 
-    private readonly HistoryPolicies _policies = HistoryState.PoliciesIn(view.System).Within(request.Prefix);
+    private readonly HistoryPolicies _policies = KeyHistoryState.PoliciesIn(view.System).Within(request.Prefix);
     private readonly List<KeyHistory> _keys = [];
     private long _bytes;
 
@@ -24,16 +24,16 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (request.Scope == HistoryScope.Key) AddKey();
         else if (request.Scope != HistoryScope.Policies) next = HeadScan.Step(view.System, request.Prefix.Span, request.Cursor.Span, AddChanged);
         var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = Latest(policy.CompleteMs) });
-        var bytes = request.Prefix.IsEmpty ? (ulong)HistoryState.BytesIn(view.System) : 0;
+        var bytes = request.Prefix.IsEmpty ? (ulong)KeyHistoryState.BytesIn(view.System) : 0;
         return new KeyHistoryReply(_policies with { All = policies }, bytes, next, _keys) { ClockMs = clockMs };
     }
 
     private void AddKey()
     {
         if (_policies.Find(request.Prefix.Span) is not { } policy) return;
-        var headKey = HistoryHead.KeyOf(request.Prefix.Span);
+        var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
         if (view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) && !info.IsTombstone
-            && HistoryHead.Decode(headKey, value) is var head && !head.IsOrphanOf(policy))
+            && KeyHistoryHead.Decode(headKey, value) is var head && !head.IsOrphanOf(policy))
         {
             _keys.Add(HistoryOf(head, request.SinceMs));
             return;
@@ -48,7 +48,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes));
     }
 
-    private bool AddChanged(HistoryHead head)
+    private bool AddChanged(KeyHistoryHead head)
     {
         var isDeleted = request.Scope == HistoryScope.Deleted;
         var isAsked = !head.IsOrphanOf(_policies.Find(head.Key)) && (!isDeleted || head.LiveUntilMs == 0);
@@ -62,9 +62,9 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     }
 
     /// <summary>Tells from the head alone whether a change was certainly made by a time.</summary>
-    private bool IsBefore(HistoryItem item, long timeMs) => item.TimeMs + jumps.MaxLagMs <= timeMs;
+    private bool IsBefore(KeyHistoryItem item, long timeMs) => item.TimeMs + jumps.MaxLagMs <= timeMs;
 
-    private KeyHistory HistoryOf(HistoryHead head, long sinceMs)
+    private KeyHistory HistoryOf(KeyHistoryHead head, long sinceMs)
     {
         _bytes += head.Key.Length;
         var skipped = Math.Max(0, head.Items.FindLastIndex(item => IsBefore(item, sinceMs)));
@@ -78,7 +78,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         return new KeyHistory(head.Key, completeMs, changes[Math.Max(0, earlier - 1)..]);
     }
 
-    private RecordedChange ChangeOf(HistoryHead head, HistoryItem item)
+    private RecordedChange ChangeOf(KeyHistoryHead head, KeyHistoryItem item)
     {
         Invariant.Check(view.System.TryGet(head.KeyOf(item.Slot), includeOverlay: false, out var info, out var value) && !info.IsTombstone);
         _bytes += item.Bytes;
@@ -88,7 +88,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
         // The revision of a merged write has the time at which its node acknowledged it.
         var isMerged = stored.Kind != RecordedChangeKind.Purge && stored.Revision.WallMs < stored.TimeMs;
-        var clock = default(HistoryNote).WithClockFrom(ref reader);
+        var clock = default(KeyHistoryNote).WithClockFrom(ref reader);
         var shownMs = clock.ClockMs != 0 ? clock.ClockMs : isMerged ? stored.Revision.WallMs : stored.TimeMs;
         var (earliestMs, latestMs) = jumps.RangeOf(shownMs, clockMs);
 

@@ -6,11 +6,11 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine.KeyHistories;
 
-/// <summary>An entry that drops old changes of some keys. Each has bytes16 key and the two u64 of its <see cref="HistoryCutoff"/>.</summary>
+/// <summary>An entry that drops old changes of some keys. Each has bytes16 key and the two u64 of its <see cref="KeyHistoryCutoff"/>.</summary>
 internal sealed class KeyHistoryTrimEntry : EntryHandler
 {
     /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
-    public static byte[] Of(IEnumerable<(byte[] Key, HistoryCutoff Cutoff)> trims)
+    public static byte[] Of(IEnumerable<(byte[] Key, KeyHistoryCutoff Cutoff)> trims)
     {
         var payload = new ByteBuffer();
         new EntryHeader(EntryKind.KeyHistoryTrim, false, default, 0).Write(payload.Take(EntryHeader.Size));
@@ -34,7 +34,7 @@ internal sealed class KeyHistoryTrimEntry : EntryHandler
 
     public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
     {
-        if (HistoryState.PoliciesFor(store, records) is not { } policies) return false;
+        if (KeyHistoryState.PoliciesFor(store, records) is not { } policies) return false;
         if ((((Heads?)records)?.Plan ?? PlanOf(store, policies, entry.Payload, mayWait: false)) is not { } plan) return false;
         store.Skip(entry.Payload.Length);
         plan.Write(store, entry, default);
@@ -50,11 +50,11 @@ internal sealed class KeyHistoryTrimEntry : EntryHandler
         return records.NeedsDisk ? null : plan;
     }
 
-    private static List<(byte[] Key, HistoryCutoff Cutoff)> TrimsIn(ReadOnlySpan<byte> payload)
+    private static List<(byte[] Key, KeyHistoryCutoff Cutoff)> TrimsIn(ReadOnlySpan<byte> payload)
     {
-        var trims = new List<(byte[], HistoryCutoff)>();
+        var trims = new List<(byte[], KeyHistoryCutoff)>();
         for (var reader = new WireReader(payload[EntryHeader.Size..]); reader.Remaining > 0;)
-            trims.Add((reader.ReadBytes16().ToArray(), new HistoryCutoff((long)reader.ReadUInt64(), (long)reader.ReadUInt64())));
+            trims.Add((reader.ReadBytes16().ToArray(), new KeyHistoryCutoff((long)reader.ReadUInt64(), (long)reader.ReadUInt64())));
         return trims;
     }
 

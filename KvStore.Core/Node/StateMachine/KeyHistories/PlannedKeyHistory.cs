@@ -28,10 +28,10 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     /// <summary>About how many records <see cref="Write"/> costs.</summary>
     public long Records { get; private set; }
 
-    /// <summary>Notes what the <see cref="HistoryNote"/> of a write means for its plan. Call it first.</summary>
+    /// <summary>Notes what the <see cref="KeyHistoryNote"/> of a write means for its plan. Call it first.</summary>
     public void ReadNote(WriteOperations operations)
     {
-        var note = HistoryNote.Of(operations);
+        var note = KeyHistoryNote.Of(operations);
         if (note.ClockMs != 0) _baselineRoom = HistoryPolicy.BaselineBytesAtLevel4;
         if (note.IsPurge && operations.MoveNext() && operations.Current.Kind == WriteKind.Check)
             Read(operations.Current.Key.ToArray(), isPurge: true);
@@ -47,7 +47,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var continues = !isPurge && planned.Head?.IsOrphanOf(planned.Policy) == false;
         var items = planned.Head?.Items.Count ?? 0;
         var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
-        Records += 2 + dropped + (items * HistoryHead.ItemBytes / BytesPerRecord);
+        Records += 2 + dropped + (items * KeyHistoryHead.ItemBytes / BytesPerRecord);
         if (continues) return;
         var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom));
         _baselineRoom -= stored?.Value?.Length ?? 0;
@@ -56,7 +56,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     }
 
     /// <summary>Notes that the entry trims the history of a key.</summary>
-    public void ReadForTrim(byte[] key, HistoryCutoff cutoff) => (Find(key) ?? ReadHead(key)).Cutoff = cutoff;
+    public void ReadForTrim(byte[] key, KeyHistoryCutoff cutoff) => (Find(key) ?? ReadHead(key)).Cutoff = cutoff;
 
     /// <summary>Notes the record that a key gets. Of several in one entry, the last counts, because no reader sees the others.</summary>
     /// <param name="value">It must not change afterwards.</param>
@@ -66,7 +66,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     }
 
     /// <summary>Writes the heads and changes to the store, or to a staged entry. <see cref="Finish"/> follows.</summary>
-    public void Write(IRecordWriter store, in CommittedEntry entry, HistoryNote note)
+    public void Write(IRecordWriter store, in CommittedEntry entry, KeyHistoryNote note)
     {
         var before = _bytes;
         for (var i = 0; i < _planned.Count; i++)
@@ -76,14 +76,14 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             else if (planned.Head is { } head) Trim(store, entry, head, cutoff);
         }
 
-        if (_bytes != before) HistoryState.Put(store, entry, _bytes);
+        if (_bytes != before) KeyHistoryState.Put(store, entry, _bytes);
     }
 
     /// <summary>Makes the changes that only the shard may make. The caller publishes them.</summary>
     public void Finish(PartitionStore store, in CommittedEntry entry)
     {
         if (_planned.Count > 0) store.KeyHistoryIndex = entry.Version.Index.Value;
-        if (_trimmed is not null) HistoryState.Put(store, entry, _trimmed);
+        if (_trimmed is not null) KeyHistoryState.Put(store, entry, _trimmed);
     }
 
     /// <summary>Describes a record that has not changed since the history is complete.</summary>
@@ -106,17 +106,17 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     private Planned ReadHead(byte[] key)
     {
-        if (_planned.Count == 0) _bytes = HistoryState.BytesIn(records.FindSystem(HistoryState.BytesKey)?.Value);
+        if (_planned.Count == 0) _bytes = KeyHistoryState.BytesIn(records.FindSystem(KeyHistoryState.BytesKey)?.Value);
         if (_planned is [var first]) _byKey = new(KeyComparer.Instance) { [first.Key] = first };
-        var headKey = HistoryHead.KeyOf(key);
+        var headKey = KeyHistoryHead.KeyOf(key);
         var planned = new Planned(key, policies.Find(key));
-        if (records.FindSystem(headKey) is { Value: { } value }) planned.Head = HistoryHead.Decode(headKey, value);
+        if (records.FindSystem(headKey) is { Value: { } value }) planned.Head = KeyHistoryHead.Decode(headKey, value);
         _planned.Add(planned);
         _byKey?.Add(key, planned);
         return planned;
     }
 
-    private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, HistoryNote note, uint number)
+    private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, KeyHistoryNote note, uint number)
     {
         var (nowMs, policy) = ((long)(entry.LogTime >> 16), planned.Policy!);
         var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
@@ -127,7 +127,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (head is null)
         {
             if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
-            head = new HistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
+            head = new KeyHistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
             if (!planned.IsPurged && planned.Baseline is { } baseline)
                 Append(store, entry, head, policy, baseline, clock: default);
         }
@@ -161,8 +161,8 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     /// <param name="clock">Its time follows the change, if it has one.</param>
     private static void Append(
-        IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change,
-        HistoryNote clock)
+        IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, HistoryPolicy policy, RecordedChange change,
+        KeyHistoryNote clock)
     {
         var value = SpareBuffers.Rent();
         var writer = new WireWriter(value);
@@ -170,17 +170,17 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         clock.EncodeClock(ref writer);
         writer.Complete();
 
-        var bytes = HistoryHead.BytesOf(value.Written);
+        var bytes = KeyHistoryHead.BytesOf(value.Written);
         var excess = head.ExcessFor(policy, bytes);
         var slot = excess > 0 ? head.Items[0].Slot : head.FreeSlot();
-        head.Items.Add(new HistoryItem(slot, change.TimeMs, bytes));
+        head.Items.Add(new KeyHistoryItem(slot, change.TimeMs, bytes));
         Drop(store, entry, head, excess, reusesFirst: true);
-        HistoryState.Put(store, entry, head.KeyOf(slot), value.Written);
+        KeyHistoryState.Put(store, entry, head.KeyOf(slot), value.Written);
         SpareBuffers.Return(value);
     }
 
     /// <summary>Without its head, nothing shows that a key has changed, so the policies must say it.</summary>
-    private void Trim(IRecordWriter store, in CommittedEntry entry, HistoryHead head, HistoryCutoff cutoff)
+    private void Trim(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, KeyHistoryCutoff cutoff)
     {
         var current = _trimmed ?? policies;
         var policy = current.Find(head.Key);
@@ -195,18 +195,18 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (isForgotten) _trimmed = current.With(policy! with { CompleteMs = lastMs });
     }
 
-    private static void Drop(IRecordWriter store, in CommittedEntry entry, HistoryHead head, int oldest, bool reusesFirst = false)
+    private static void Drop(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, int oldest, bool reusesFirst = false)
     {
-        for (var i = reusesFirst ? 1 : 0; i < oldest; i++) HistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
+        for (var i = reusesFirst ? 1 : 0; i < oldest; i++) KeyHistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
         head.Items.RemoveRange(0, oldest);
         if (oldest > 0 && head.Items.Count > 0) head.CompleteMs = Math.Max(head.CompleteMs, head.Items[0].TimeMs);
     }
 
-    private void Store(IRecordWriter store, in CommittedEntry entry, HistoryHead head)
+    private void Store(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head)
     {
         var value = SpareBuffers.Rent();
         if (head.Items.Count > 0) head.Encode(value);
-        HistoryState.Put(store, entry, HistoryHead.KeyOf(head.Key), value.Written);
+        KeyHistoryState.Put(store, entry, KeyHistoryHead.KeyOf(head.Key), value.Written);
         SpareBuffers.Return(value);
         _bytes += head.Bytes;
     }
@@ -217,7 +217,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         public HistoryPolicy? Policy => policy;
 
-        public HistoryHead? Head { get; set; }
+        public KeyHistoryHead? Head { get; set; }
 
         /// <summary>The stored record, if a new head begins with it.</summary>
         public RecordedChange? Baseline { get; set; }
@@ -226,6 +226,6 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         public bool IsPurged { get; set; }
 
-        public HistoryCutoff? Cutoff { get; set; }
+        public KeyHistoryCutoff? Cutoff { get; set; }
     }
 }

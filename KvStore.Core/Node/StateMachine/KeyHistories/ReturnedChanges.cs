@@ -11,7 +11,7 @@ internal static class ReturnedChanges
     /// <summary>Returns their size. It reads all changes of a partition, and may block on the disk.</summary>
     public static long BytesIn(in ReadView system)
     {
-        var (bytes, keys) = (0L, HistoryHead.ItemKeys);
+        var (bytes, keys) = (0L, KeyHistoryHead.ItemKeys);
         var ofHead = new List<Item>();
         byte[] headId = [];
         for (var records = system.Scan(keys.Start.Span, keys.End.Span, includeOverlay: false); records.MoveNext();)
@@ -27,7 +27,7 @@ internal static class ReturnedChanges
             var reader = new WireReader(records.Value);
             var change = RecordedChange.DecodeStored(ref reader, out var value, out var hasValue);
             ulong? hash = hasValue ? StableHash.Of(value, (long)(change.ExpiresAtMs ?? 0)) : null;
-            ofHead.Add(new Item(change.Revision.Index, hash, HistoryHead.BytesOf(records.Value)));
+            ofHead.Add(new Item(change.Revision.Index, hash, KeyHistoryHead.BytesOf(records.Value)));
         }
 
         return bytes + BytesOf(ofHead);

@@ -7,18 +7,18 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.History;
 
 /// <summary>Reads the <see cref="EtcdKeys"/> and their history from one pinned state.</summary>
-internal sealed class HistoryView
+internal sealed class EtcdHistoryView
 {
     private readonly PartitionView _view;
     private readonly bool _mayWait;
 
     /// <param name="mayWait">Whether the thread may read from the disk, and may do long work.</param>
-    public HistoryView(PartitionView view, bool mayWait)
+    public EtcdHistoryView(PartitionView view, bool mayWait)
     {
         (_view, _mayWait) = (view, mayWait);
-        if (!TryFind(view.System, HistoryRow.NewestKey, RevisionState.Size, out var newest, out var value, out _)) return;
+        if (!TryFind(view.System, EtcdHistoryRow.NewestKey, RevisionState.Size, out var newest, out var value, out _)) return;
         var state = RevisionState.Of(value, Index);
-        (Revision, Floor, IsAtLevel3) = (state?.Revision ?? HistoryRow.RevisionsOf(newest.Revisions).Mod, state?.Floor ?? 0, state is not null);
+        (Revision, Floor, IsAtLevel3) = (state?.Revision ?? EtcdHistoryRow.RevisionsOf(newest.Revisions).Mod, state?.Floor ?? 0, state is not null);
     }
 
     /// <summary>The newest etcd revision. 0 if history is off.</summary>
@@ -37,7 +37,7 @@ internal sealed class HistoryView
     public bool NeedsWorker { get; private set; }
 
     /// <summary>The revision of the last Compact call, restore or forced recovery, or 0.</summary>
-    public long Compacted => Math.Max(Floor, FindSystem(HistoryRow.CompactedKey) is { } value ? BinaryPrimitives.ReadInt64LittleEndian(value) : 0);
+    public long Compacted => Math.Max(Floor, FindSystem(EtcdHistoryRow.CompactedKey) is { } value ? BinaryPrimitives.ReadInt64LittleEndian(value) : 0);
 
     public DeletedRanges? Deleted => FindSystem(DeletedRanges.Key) is { } value ? DeletedRanges.Decode(value) : null;
 
@@ -50,7 +50,7 @@ internal sealed class HistoryView
 
     /// <summary>Returns the current record of a key, or null.</summary>
     public HistoryRecord? Find(ReadOnlySpan<byte> key, bool withValue) => TryFind(_view.Records, key, withValue, out var info, out var value)
-        ? HistoryRow.RecordOf(info.Revision, info.ExpiresAtMs, info.Revisions, info.Lease, withValue ? value.ToArray() : null)
+        ? EtcdHistoryRow.RecordOf(info.Revision, info.ExpiresAtMs, info.Revisions, info.Lease, withValue ? value.ToArray() : null)
         : null;
 
     /// <summary>Returns the value of a system record, or null.</summary>
@@ -62,17 +62,17 @@ internal sealed class HistoryView
         info = default;
         value = default;
         if (revision <= Floor) return false;
-        if (IsAtLevel3 && TryFind(_view.System, HistoryRow.KeyOf(revision, part), withValue, out info, out value)) return true;
-        var key = revision == Revision ? HistoryRow.NewestKey : HistoryRow.SlotKeyOf(revision);
+        if (IsAtLevel3 && TryFind(_view.System, EtcdHistoryRow.KeyOf(revision, part), withValue, out info, out value)) return true;
+        var key = revision == Revision ? EtcdHistoryRow.NewestKey : EtcdHistoryRow.SlotKeyOf(revision);
         return part == 0 && !(IsAtLevel3 && revision == Revision) && TryFind(_view.System, key, withValue, out info, out value)
-            && HistoryRow.RevisionsOf(info.Revisions).Mod == revision;
+            && EtcdHistoryRow.RevisionsOf(info.Revisions).Mod == revision;
     }
 
     /// <summary>Whether a part is stored in the format of feature level 3. All later ones then follow it in a scan.</summary>
-    public bool HasPart(long revision, int part) => TryFind(_view.System, HistoryRow.KeyOf(revision, part), withValue: false, out _, out _);
+    public bool HasPart(long revision, int part) => TryFind(_view.System, EtcdHistoryRow.KeyOf(revision, part), withValue: false, out _, out _);
 
     /// <summary>Ends the previous scan of rows, and scans those of feature level 3 up to a revision.</summary>
-    public RecordIterator ScanRows(long revision, int part, long end) => _view.ScanSystem(HistoryRow.KeyOf(revision, part), HistoryRow.KeyOf(end));
+    public RecordIterator ScanRows(long revision, int part, long end) => _view.ScanSystem(EtcdHistoryRow.KeyOf(revision, part), EtcdHistoryRow.KeyOf(end));
 
     /// <summary>Returns the log index of a row, or null if it is gone.</summary>
     public ulong? IndexOf(long revision) =>
@@ -83,7 +83,7 @@ internal sealed class HistoryView
     {
         if (!TryFindRow(revision, 0, withValue: false, out var info, out _)) return null;
         var bytes = _view.System.UnreadBytes;
-        for (var part = 1; part < HistoryRow.PartsOf(info) && HasPart(revision, part); part++) bytes += _view.System.UnreadBytes;
+        for (var part = 1; part < EtcdHistoryRow.PartsOf(info) && HasPart(revision, part); part++) bytes += _view.System.UnreadBytes;
         return (bytes, (long)info.Revision.Timestamp.WallMs);
     }
 

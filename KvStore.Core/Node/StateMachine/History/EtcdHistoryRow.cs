@@ -13,11 +13,11 @@ namespace KvStore.Core.Node.StateMachine.History;
 /// </summary>
 /// <remarks>
 /// History is on as soon as the system record 'h' exists. At feature level 3, that is a <see cref="RevisionState"/>. A row then
-/// has one record for each of its parts, until a <see cref="HistoryTrimEntry"/> drops it. Below that level, 'h' is the newest
+/// has one record for each of its parts, until a <see cref="EtcdHistoryTrimEntry"/> drops it. Below that level, 'h' is the newest
 /// row. The next change moves it to one of <see cref="Slots"/> keys, where it expires after <see cref="SlotMs"/>.
 /// </remarks>
 /// <param name="Changes">Null if they were too large to keep. The history then does not reach back beyond this row.</param>
-internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
+internal sealed record EtcdHistoryRow(LogIndex Index, List<HistoryChange>? Changes)
 {
     public const int Slots = 100_000;
 
@@ -36,7 +36,7 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
     /// <summary>The system record that has the revision of the last Compact call (u64).</summary>
     public static byte[] CompactedKey { get; } = "f"u8.ToArray();
 
-    public static HistoryRow First { get; } = new(LogIndex.Zero, []);
+    public static EtcdHistoryRow First { get; } = new(LogIndex.Zero, []);
 
     public static byte[] KeyOf(long revision, int part = 0)
     {
@@ -72,10 +72,10 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
     }
 
     /// <param name="keys">The other changes are skipped without a copy.</param>
-    public static HistoryRow Decode(ReadOnlySpan<byte> value, KeyRange keys)
+    public static EtcdHistoryRow Decode(ReadOnlySpan<byte> value, KeyRange keys)
     {
         var reader = new WireReader(value);
-        return new HistoryRow(new LogIndex(reader.ReadUInt64()), reader.ReadBool() ? HistoryChange.DecodeWithin(ref reader, keys) : null);
+        return new EtcdHistoryRow(new LogIndex(reader.ReadUInt64()), reader.ReadBool() ? HistoryChange.DecodeWithin(ref reader, keys) : null);
     }
 
     public static bool IsComplete(ReadOnlySpan<byte> value) => value[sizeof(ulong)] == 1;

@@ -11,7 +11,7 @@ namespace KvStore.Core.Node.StateMachine.KeyHistories;
 /// It stays behind them when a fast write becomes detached, so a merged write keeps its author and its time.
 /// </summary>
 /// <param name="IsPurge">Whether the entry drops the history of the key that it checks.</param>
-internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
+internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = false)
 {
     /// <summary>The cluster time at which the write was accepted. 0 below feature level 4.</summary>
     public long ClockMs { get; init; }
@@ -20,15 +20,15 @@ internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
     public bool IsUnconfirmed { get; init; }
 
     /// <summary>Returns the note of a write that this node accepts now.</summary>
-    public static HistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
+    public static KeyHistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
         ClockMs = node.Topology.Level.Number < FeatureLevel.Sites ? 0 : Math.Max(1, node.Clock.WallMs),
         IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.Sites
             && !(node.Clock.IsAgreed && node.Clock.IsKnown),
     };
 
-    public static HistoryNote Of(WriteOperations operations) =>
-        operations.Trailer is { IsEmpty: false } trailer ? Decode(trailer) : new HistoryNote(Author.Unknown);
+    public static KeyHistoryNote Of(WriteOperations operations) =>
+        operations.Trailer is { IsEmpty: false } trailer ? Decode(trailer) : new KeyHistoryNote(Author.Unknown);
 
     public static bool IsWellFormed(ReadOnlySpan<byte> trailer)
     {
@@ -64,14 +64,14 @@ internal readonly record struct HistoryNote(Author Author, bool IsPurge = false)
         writer.Bool(IsUnconfirmed);
     }
 
-    public HistoryNote WithClockFrom(ref WireReader reader) => reader.Remaining == 0 ? this
+    public KeyHistoryNote WithClockFrom(ref WireReader reader) => reader.Remaining == 0 ? this
         : this with { ClockMs = (long)reader.ReadUInt64(), IsUnconfirmed = reader.ReadBool() };
 
-    private static HistoryNote Decode(ReadOnlySpan<byte> trailer)
+    private static KeyHistoryNote Decode(ReadOnlySpan<byte> trailer)
     {
         var reader = new WireReader(trailer);
         var isPurge = reader.ReadBool();
-        var note = new HistoryNote(Author.Decode(ref reader), isPurge).WithClockFrom(ref reader);
+        var note = new KeyHistoryNote(Author.Decode(ref reader), isPurge).WithClockFrom(ref reader);
         reader.End();
         return note;
     }

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Gc;
 
 /// <summary>Keeps the etcd history within its age and its size, and drops the rows before a Compact call.</summary>
-internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits, LocalReplica led) : IRetention
+internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit limits, LocalReplica led) : IRetention
 {
     /// <summary>A Compact call must not cancel a watch that has only missed a failover.</summary>
     private const long CompactionDelayMs = 10_000;
@@ -37,7 +37,7 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
     public void Run()
     {
         using var view = led.Store.PinBoth();
-        var history = new HistoryView(view, mayWait: true);
+        var history = new EtcdHistoryView(view, mayWait: true);
         _seen = view.System.ReadIndex;
         _dueNs = history.Revision == 0 ? long.MaxValue : context.NowNs + NodeServices.SecondNs;
         if (history.Revision == 0) return;
@@ -54,7 +54,7 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
         else if (CountExcess(limit, history.Compacted) is > 0 and var excess) Drop(history, _first + excess);
     }
 
-    private void Measure(HistoryView history)
+    private void Measure(EtcdHistoryView history)
     {
         var oldest = history.OldestRow(_first);
         for (; _first < oldest && _rows.TryDequeue(out var gone); _first++) _bytes -= gone.Bytes;
@@ -73,7 +73,7 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
         var (nowMs, keptMs) = ((long)context.TimeMs, context.Options.EtcdHistoryMs);
         var isOverdue = _rows.TryPeek(out var oldest) && oldest.AtMs < nowMs - keptMs - (keptMs / 20);
         var (left, count, isEarly) = (_bytes, 0, false);
-        foreach (var row in _rows.Take(HistoryTrimEntry.MaxRecords))
+        foreach (var row in _rows.Take(EtcdHistoryTrimEntry.MaxRecords))
         {
             var isCompacted = _first + count < compacted && row.AtMs < nowMs - CompactionDelayMs;
             var isDue = isCompacted || (isOverdue && row.AtMs < nowMs - keptMs);
@@ -91,18 +91,18 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
     }
 
     /// <summary>Returns the keys of rows from before a restore or a forced recovery.</summary>
-    private List<byte[]> RowsBelowFloor(HistoryView history)
+    private List<byte[]> RowsBelowFloor(EtcdHistoryView history)
     {
         var keys = new List<byte[]>();
         if (_emptyBelow == history.Floor) return keys;
-        for (var rows = history.ScanRows(0, 0, history.Floor); keys.Count < HistoryTrimEntry.MaxRecords && rows.MoveNext();)
+        for (var rows = history.ScanRows(0, 0, history.Floor); keys.Count < EtcdHistoryTrimEntry.MaxRecords && rows.MoveNext();)
             if (!rows.Info.IsTombstone) keys.Add(rows.Key.ToArray());
         if (keys.Count == 0) _emptyBelow = history.Floor;
         return keys;
     }
 
     /// <summary>Drops the rows before a revision, and notes where they have deleted keys.</summary>
-    private void Drop(HistoryView history, long end)
+    private void Drop(EtcdHistoryView history, long end)
     {
         // An entry that is still on its way must not be followed by a summary that covers less.
         if (_first < _dropping.End && context.NowNs < _dropping.RepeatAtNs) return;
@@ -116,7 +116,7 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
         {
             deletions.AddRange(DeletedRanges.DeletionsIn(rows.ChangesIn(EtcdKeys.All)));
             keys.Add(KeyOf(history, rows.Revision, rows.Part));
-            if (deletions.Count < HistoryTrimEntry.MaxRecords) continue;
+            if (deletions.Count < EtcdHistoryTrimEntry.MaxRecords) continue;
             deleted = deleted.With(deletions, rows.Revision);
             deletions.Clear();
         }
@@ -126,13 +126,13 @@ internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits,
         Propose(0, rows.Revision < end ? DeletedRanges.At(rows.Revision + 1) : deleted.With(deletions, end), keys);
     }
 
-    private static byte[] KeyOf(HistoryView history, long revision, int part) =>
-        history.HasPart(revision, part) ? HistoryRow.KeyOf(revision, part) : HistoryRow.SlotKeyOf(revision);
+    private static byte[] KeyOf(EtcdHistoryView history, long revision, int part) =>
+        history.HasPart(revision, part) ? EtcdHistoryRow.KeyOf(revision, part) : EtcdHistoryRow.SlotKeyOf(revision);
 
     /// <summary>If the entry is lost, the next run finds the same rows.</summary>
     private void Propose(long leastRevision, DeletedRanges? deleted, List<byte[]> keys)
     {
-        var payload = HistoryTrimEntry.Of(leastRevision, deleted, keys);
+        var payload = EtcdHistoryTrimEntry.Of(leastRevision, deleted, keys);
         led.Post(replica => replica.ProposeCleanup(payload));
     }
 }

@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.StateMachine.History;
 /// <code>EntryHeader, u64 least revision, bytes32 DeletedRanges or nothing, then bytes8 for the key of each record to drop</code>
 /// If the least revision is in the future, the history jumps there.
 /// </summary>
-internal sealed class HistoryTrimEntry : EntryHandler
+internal sealed class EtcdHistoryTrimEntry : EntryHandler
 {
     /// <summary>One entry drops about so many records at most, because other partitions wait meanwhile.</summary>
     public const int MaxRecords = 10_000;
@@ -64,8 +64,8 @@ internal sealed class HistoryTrimEntry : EntryHandler
         var least = (long)reader.ReadUInt64();
         if (RevisionState.Of(newest.Value, index) is not { } state)
         {
-            state = new RevisionState(HistoryRow.RevisionsOf(newest.Revisions).Mod, Floor: 0, index.Recoveries);
-            store.PutSystem(index, HistoryRow.KeyOf(state.Revision), newest.Value, info);
+            state = new RevisionState(EtcdHistoryRow.RevisionsOf(newest.Revisions).Mod, Floor: 0, index.Recoveries);
+            store.PutSystem(index, EtcdHistoryRow.KeyOf(state.Revision), newest.Value, info);
         }
         else
         {
@@ -73,7 +73,7 @@ internal sealed class HistoryTrimEntry : EntryHandler
             while (reader.Remaining > 0) store.PutSystem(index, reader.ReadBytes8(), [], info with { IsTombstone = true });
         }
 
-        HistoryRow.PutState(store, entry, least > state.Revision ? RevisionState.At(least, index) : state);
+        EtcdHistoryRow.PutState(store, entry, least > state.Revision ? RevisionState.At(least, index) : state);
         return true;
     }
 
@@ -81,7 +81,7 @@ internal sealed class HistoryTrimEntry : EntryHandler
     private static bool TryFindNewest(PartitionStore store, bool mayWait, out PlannedRecord? newest)
     {
         var records = new PlannedRecords(store, Protocol.Messages.HistoryPolicies.None, nowMs: 0, mayWait);
-        newest = records.FindSystem(HistoryRow.NewestKey);
+        newest = records.FindSystem(EtcdHistoryRow.NewestKey);
         return !records.NeedsDisk;
     }
 

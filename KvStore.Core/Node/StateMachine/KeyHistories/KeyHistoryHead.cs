@@ -8,19 +8,19 @@ namespace KvStore.Core.Node.StateMachine.KeyHistories;
 
 /// <summary>Where one <see cref="RecordedChange"/> is stored.</summary>
 /// <param name="Bytes">Its size, as the limits count it.</param>
-internal readonly record struct HistoryItem(ushort Slot, long TimeMs, int Bytes);
+internal readonly record struct KeyHistoryItem(ushort Slot, long TimeMs, int Bytes);
 
 /// <summary>Says what a trim drops of one key's history. Both are log times.</summary>
 /// <param name="EndedMs">It drops the values that were replaced, deleted or expired by this time.</param>
 /// <param name="ChangedMs">It drops the whole history if the last change was by this time.</param>
-internal readonly record struct HistoryCutoff(long EndedMs, long ChangedMs);
+internal readonly record struct KeyHistoryCutoff(long EndedMs, long ChangedMs);
 
 /// <summary>
 /// The system record that lists the changes of one key: 'k' and the key. Each change is a record of its own: 'v', the
 /// head's id and a slot. A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
 /// </summary>
-internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
+internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 {
     /// <summary>The most that one key's changes take, so that they fit into one reply.</summary>
     private const int MaxBytes = 8 << 20;
@@ -51,7 +51,7 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
     public long LiveUntilMs { get; set; }
 
     /// <summary>Oldest first.</summary>
-    public List<HistoryItem> Items { get; } = [];
+    public List<KeyHistoryItem> Items { get; } = [];
 
     /// <summary>The size of the head and its changes.</summary>
     public long Bytes
@@ -76,15 +76,15 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
     /// <summary>Returns the bytes with which the heads of all keys with a prefix begin.</summary>
     public static byte[] StartOf(ReadOnlySpan<byte> prefix) => [HeadPrefix, .. prefix[..Math.Min(prefix.Length, MaxPlainBytes)]];
 
-    public static HistoryHead Decode(ReadOnlySpan<byte> systemKey, ReadOnlySpan<byte> value)
+    public static KeyHistoryHead Decode(ReadOnlySpan<byte> systemKey, ReadOnlySpan<byte> value)
     {
         var reader = new WireReader(value);
         var (firstIndex, number, lastIndex) = (reader.ReadUInt64(), reader.ReadUInt32(), reader.ReadUInt64());
         var (completeMs, liveUntilMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
         byte[] key = [.. systemKey[1..Math.Min(systemKey.Length, 1 + MaxPlainBytes)], .. reader.ReadBytes8()];
-        var head = new HistoryHead(key, firstIndex, number) { LastIndex = lastIndex, CompleteMs = completeMs, LiveUntilMs = liveUntilMs };
+        var head = new KeyHistoryHead(key, firstIndex, number) { LastIndex = lastIndex, CompleteMs = completeMs, LiveUntilMs = liveUntilMs };
         head.Items.Capacity = 1 + (reader.Remaining / ItemBytes);
-        while (reader.Remaining > 0) head.Items.Add(new HistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
+        while (reader.Remaining > 0) head.Items.Add(new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
         return head;
     }
 
@@ -129,7 +129,7 @@ internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
     }
 
     /// <summary>Returns how many of the oldest items a trim drops.</summary>
-    public int ExcessAt(HistoryPolicy? policy, HistoryCutoff cutoff)
+    public int ExcessAt(HistoryPolicy? policy, KeyHistoryCutoff cutoff)
     {
         if (IsOrphanOf(policy) || Items[^1].TimeMs <= cutoff.ChangedMs || Math.Max(Items[^1].TimeMs, LiveUntilMs) <= cutoff.EndedMs)
             return Items.Count;

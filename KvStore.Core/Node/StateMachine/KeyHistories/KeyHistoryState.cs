@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.StateMachine.KeyHistories;
 /// The two system records about all key histories of a partition: 'p' has its <see cref="HistoryPolicies"/>, and 'b'
 /// their size (u64). The log decides which writes are recorded, so no primary can miss one for an outdated topology.
 /// </summary>
-internal static class HistoryState
+internal static class KeyHistoryState
 {
     public static byte[] BytesKey { get; } = "b"u8.ToArray();
 

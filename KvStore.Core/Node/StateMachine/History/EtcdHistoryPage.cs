@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.History;
 
 /// <summary>Answers a <see cref="HistoryRequest"/> from a pinned state.</summary>
-internal static class HistoryPage
+internal static class EtcdHistoryPage
 {
     /// <summary>A page ends after it has this size.</summary>
     private const int PageBytes = 1 << 20;
@@ -13,7 +13,7 @@ internal static class HistoryPage
     /// <summary>A page also ends after so many bytes were read, whether they were wanted or not.</summary>
     private const int MaxReadBytes = 4 << 20;
 
-    public static HistoryReply Read(HistoryView history, HistoryRequest request, Term term)
+    public static HistoryReply Read(EtcdHistoryView history, HistoryRequest request, Term term)
     {
         var reply = new HistoryReply(history.Revision, history.Compacted, term.Value) { Next = history.Revision + 1 };
         if (request.Revision == 0) return reply;
@@ -31,7 +31,7 @@ internal static class HistoryPage
         return request.IsAt ? RecordAt(history, request.Keys.Start.ToArray(), revision, reply) : ChangesFrom(history, request, revision, reply);
     }
 
-    private static HistoryReply ChangesFrom(HistoryView history, HistoryRequest request, long next, HistoryReply reply)
+    private static HistoryReply ChangesFrom(EtcdHistoryView history, HistoryRequest request, long next, HistoryReply reply)
     {
         if (next == history.Floor) next++;
         var mayResume = next >= reply.Compacted && next <= history.Revision && request.Part is (null or 0);
@@ -52,7 +52,7 @@ internal static class HistoryPage
 
             if (rows.Parts == 1) continue;
             var isLast = rows.Part == rows.Parts - 1;
-            if (request.Part is null && kept > HistoryRow.MaxPartBytes) return reply with { Next = next, Oldest = next + 1 };
+            if (request.Part is null && kept > EtcdHistoryRow.MaxPartBytes) return reply with { Next = next, Oldest = next + 1 };
             if (isLast || request.Part is not null) return reply with { Next = isLast ? next + 1 : next, Changes = changes };
         }
 
@@ -61,7 +61,7 @@ internal static class HistoryPage
         return (mayResume ? WatchResume.Try(history, request.Keys, next, oldest, reply) : null) ?? reply with { Next = next, Oldest = oldest };
     }
 
-    private static HistoryReply RecordAt(HistoryView history, byte[] key, long revision, HistoryReply reply)
+    private static HistoryReply RecordAt(EtcdHistoryView history, byte[] key, long revision, HistoryReply reply)
     {
         reply = reply with { Next = Math.Min(revision, long.MaxValue - 1) + 1 };
         if (revision < reply.Compacted) return reply with { Oldest = reply.Compacted };
@@ -79,5 +79,5 @@ internal static class HistoryPage
         return record is null ? reply : reply with { Changes = [new HistoryChange(key, record, Previous: null)] };
     }
 
-    private static long OldestAfter(HistoryView history, long missing) => Math.Max(missing + 1, history.OldestRow());
+    private static long OldestAfter(EtcdHistoryView history, long missing) => Math.Max(missing + 1, history.OldestRow());
 }

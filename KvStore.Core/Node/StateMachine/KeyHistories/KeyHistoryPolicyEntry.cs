@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.KeyHistories;
 
 /// <summary>An entry that gives a partition the <see cref="HistoryPolicies"/> of a topology, unless it has those of a later one.</summary>
-internal sealed class HistoryPolicyEntry : EntryHandler
+internal sealed class KeyHistoryPolicyEntry : EntryHandler
 {
     /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
     public static byte[] Of(HistoryPolicies wanted)
@@ -27,12 +27,12 @@ internal sealed class HistoryPolicyEntry : EntryHandler
 
     public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
     {
-        if (HistoryState.PoliciesFor(store, records) is not { } current) return false;
+        if (KeyHistoryState.PoliciesFor(store, records) is not { } current) return false;
         store.Skip(entry.Payload.Length);
         var wanted = WantedIn(entry.Payload);
         if (wanted.Version <= current.Version) return true;
         var (index, nowMs) = (entry.Version.Index.Value, (long)(entry.LogTime >> 16));
-        HistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, Continued) });
+        KeyHistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, Continued) });
         return true;
 
         // Keys that had a history keep it under their new policy, which therefore reaches back no further than any of the old ones.

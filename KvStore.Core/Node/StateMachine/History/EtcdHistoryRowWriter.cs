@@ -6,9 +6,9 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine.History;
 
-/// <summary>Encodes the changes of one entry as they come, and stores them as a <see cref="HistoryRow"/>. One thread uses it from start to end.</summary>
+/// <summary>Encodes the changes of one entry as they come, and stores them as a <see cref="EtcdHistoryRow"/>. One thread uses it from start to end.</summary>
 /// <param name="hasParts">Whether a large row is divided, as it is at feature level 3.</param>
-internal sealed class HistoryRowWriter(LogIndex index, bool hasParts)
+internal sealed class EtcdHistoryRowWriter(LogIndex index, bool hasParts)
 {
     /// <summary>Only a part with a single change is larger.</summary>
     private const int UsualPartBytes = 1 << 20;
@@ -30,7 +30,7 @@ internal sealed class HistoryRowWriter(LogIndex index, bool hasParts)
 
         if (_partBytes == 0) BeginPart([]);
         _partBytes += change.Size;
-        _isTooLarge |= _partBytes > HistoryRow.MaxPartBytes;
+        _isTooLarge |= _partBytes > EtcdHistoryRow.MaxPartBytes;
         if (_isTooLarge) return;
         var writer = new WireWriter(_part);
         change.Encode(ref writer);
@@ -48,14 +48,14 @@ internal sealed class HistoryRowWriter(LogIndex index, bool hasParts)
 
         var last = _fullParts.Count;
         var info = new RecordInfo(entry.Revision, 0, IsTombstone: false) { Revisions = new KeyRevisions(0, revision, hasParts ? last + 1 : 0) };
-        for (var part = 0; part < last; part++) store.PutSystem(index, HistoryRow.KeyOf(revision, part), _fullParts[part], info);
-        store.PutSystem(index, hasParts ? HistoryRow.KeyOf(revision, last) : HistoryRow.NewestKey, _part.Written, info);
+        for (var part = 0; part < last; part++) store.PutSystem(index, EtcdHistoryRow.KeyOf(revision, part), _fullParts[part], info);
+        store.PutSystem(index, hasParts ? EtcdHistoryRow.KeyOf(revision, last) : EtcdHistoryRow.NewestKey, _part.Written, info);
         SpareBuffers.Return(_part);
     }
 
     private void BeginPart(List<HistoryChange>? changes)
     {
         _part.Clear();
-        new HistoryRow(index, changes).Encode(_part);
+        new EtcdHistoryRow(index, changes).Encode(_part);
     }
 }

@@ -6,9 +6,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine.History;
 
 /// <summary>
-/// Makes the <see cref="HistoryRow"/> of one entry. <see cref="Read"/> fetches what that needs before the store changes, because it may need the disk.
+/// Makes the <see cref="EtcdHistoryRow"/> of one entry. <see cref="Read"/> fetches what that needs before the store changes, because it may need the disk.
 /// </summary>
-internal sealed class PlannedHistory(PlannedRecords records)
+internal sealed class PlannedEtcdHistory(PlannedRecords records)
 {
     /// <summary>A row keeps a previous value up to this size. Below feature level 3, that holds for all its previous values together.</summary>
     private const int MaxPreviousBytes = 4 << 20;
@@ -17,7 +17,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
     private const int MaxAllPreviousBytes = 32 << 20;
 
     private readonly Dictionary<ReadOnlyMemory<byte>, HistoryRecord?> _current = new(KeyComparer.Instance);
-    private HistoryRowWriter? _row;
+    private EtcdHistoryRowWriter? _row;
     private PlannedRecord? _newest;
     private bool _isRead;
     private int _previousBytes;
@@ -29,7 +29,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
     /// <summary>The largest previous value that the row still keeps.</summary>
     public int PreviousRoom => Math.Min(MaxPreviousBytes, (_state is null ? MaxPreviousBytes : MaxAllPreviousBytes) - _previousBytes);
 
-    private long Revision => _state?.Revision ?? HistoryRow.RevisionsOf(_newest!.Revisions).Mod;
+    private long Revision => _state?.Revision ?? EtcdHistoryRow.RevisionsOf(_newest!.Revisions).Mod;
 
     /// <summary>Whether a key has a history, and that has a <see cref="RevisionState"/>.</summary>
     public bool IsAtLevel3(ReadOnlySpan<byte> key) => Covers(key) && _state is not null;
@@ -45,7 +45,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
     public HistoryRecord? PreviousOf(PlannedRecord stored)
     {
         _previousBytes += stored.Value?.Length ?? 0;
-        return HistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
+        return EtcdHistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
     }
 
     /// <summary>Stores a user's record or tombstone, and notes the change if the key has a history.</summary>
@@ -60,7 +60,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
             if (isLive) info = info with { Revisions = new KeyRevisions(previous?.CreateRevision ?? next, next, (previous?.Version ?? 0) + 1) };
             var record = new HistoryRecord(info.Revision.ToWire(), info.Revisions.Create, next, info.Revisions.Version, info.Lease, isLive ? value : null);
             if (deleted is null) _current[key] = isLive ? record : null;
-            _row ??= new HistoryRowWriter(entry.Version.Index, hasParts: _state is not null);
+            _row ??= new EtcdHistoryRowWriter(entry.Version.Index, hasParts: _state is not null);
             _row.Add(new HistoryChange(key, record, previous, byLease));
         }
 
@@ -73,8 +73,8 @@ internal sealed class PlannedHistory(PlannedRecords records)
         if (!IsEnabled) return 0;
         if (_row is null) return Revision;
         _row.Put(store, entry, Revision + 1);
-        if (_state is { } state) HistoryRow.PutState(store, entry, state with { Revision = Revision + 1 });
-        else HistoryRow.PutInSlot(store, entry, Revision, _newest!.Value!);
+        if (_state is { } state) EtcdHistoryRow.PutState(store, entry, state with { Revision = Revision + 1 });
+        else EtcdHistoryRow.PutInSlot(store, entry, Revision, _newest!.Value!);
         return Revision + 1;
     }
 
@@ -82,7 +82,7 @@ internal sealed class PlannedHistory(PlannedRecords records)
     {
         if (!EtcdKeys.Contains(key)) return false;
         if (_isRead) return IsEnabled;
-        (_newest, _isRead) = (records.FindSystem(HistoryRow.NewestKey), true);
+        (_newest, _isRead) = (records.FindSystem(EtcdHistoryRow.NewestKey), true);
         _state = RevisionState.Of(_newest?.Value, records.Applied);
         return IsEnabled;
     }
