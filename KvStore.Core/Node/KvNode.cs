@@ -3,7 +3,7 @@ using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Cluster.Moves;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Recovery;

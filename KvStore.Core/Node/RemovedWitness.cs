@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
@@ -9,7 +9,7 @@ namespace KvStore.Core.Node;
 
 /// <summary>
 /// The starts that a removed member has admitted. It gets no more peer connections, but it may be the only node that can prove a rollback, and the only one
-/// with the writes that the rollback lost (see <see cref="RollbackDetector"/>).
+/// with the writes that the rollback lost (see <see cref="OldCopyDetector"/>).
 /// </summary>
 public sealed class RemovedWitness
 {

@@ -1,15 +1,15 @@
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
 
-/// <summary>Stands between the network and a node, so that its <see cref="RollbackDetector"/> sees each connection and each frame first.</summary>
+/// <summary>Stands between the network and a node, so that its <see cref="OldCopyDetector"/> sees each connection and each frame first.</summary>
 /// <param name="fatal">Takes the node out, a moment after it has stopped taking frames.</param>
 public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerListener
 {
-    private readonly RollbackDetector _rollbacks = node.Coordinator.Health.Rollbacks;
+    private readonly OldCopyDetector _rollbacks = node.Coordinator.Health.Rollbacks;
 
     public Lsn Recovered => node.Recovered;
 

@@ -9,7 +9,7 @@ internal sealed class InterruptSignal : IDisposable
     private readonly CancellationTokenSource _source = new();
     private readonly PosixSignalRegistration _interrupt;
     private readonly PosixSignalRegistration _terminate;
-    private volatile int _received = ProcessCalls.SigInt;
+    private volatile int _received = ProcessSyscalls.SigInt;
 
     public InterruptSignal()
     {
@@ -25,8 +25,8 @@ internal sealed class InterruptSignal : IDisposable
     {
         if (code >= 0) return code;
         var signal = code == ExitCode.ByInterruption ? _received : -code;
-        _ = ProcessCalls.SetHandler(signal, handler: 0);
-        _ = ProcessCalls.Raise(signal);
+        _ = ProcessSyscalls.SetHandler(signal, handler: 0);
+        _ = ProcessSyscalls.Raise(signal);
 
         // The first process of a container does not die of its own signals.
         return 128 + signal;
@@ -43,7 +43,7 @@ internal sealed class InterruptSignal : IDisposable
     {
         if (_source.IsCancellationRequested) return;
         signal.Cancel = true;
-        if (signal.Signal == PosixSignal.SIGTERM) _received = ProcessCalls.SigTerm;
+        if (signal.Signal == PosixSignal.SIGTERM) _received = ProcessSyscalls.SigTerm;
         _source.Cancel();
     }
 }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>Another node that waits for the same cluster.</summary>
-internal readonly record struct WaitingNode(ulong Incarnation, string Name, string Address);
+internal readonly record struct BootstrapCandidate(ulong Incarnation, string Name, string Address);
 
 /// <summary>
 /// The answer to a <see cref="JoinApplication"/>: the cluster file, or the progress of the bootstrap.
@@ -20,7 +20,7 @@ internal sealed record JoinAnswer
     /// <summary>The cluster is formed when this many nodes have arrived and reach each other.</summary>
     public int Size { get; init; }
 
-    public IReadOnlyList<WaitingNode> Arrived { get; init; } = [];
+    public IReadOnlyList<BootstrapCandidate> Arrived { get; init; } = [];
 
     /// <summary>Why the cluster is not formed although enough nodes have arrived.</summary>
     public string BlockedReason { get; init; } = "";
@@ -30,7 +30,7 @@ internal sealed record JoinAnswer
         var writer = new WireWriter(output);
         writer.Bytes32(ClusterFile.Span);
         writer.UInt16((ushort)Size);
-        writer.List(Arrived, static (ref WireWriter element, WaitingNode node) =>
+        writer.List(Arrived, static (ref WireWriter element, BootstrapCandidate node) =>
         {
             element.UInt64(node.Incarnation);
             element.String(node.Name);
@@ -49,7 +49,7 @@ internal sealed record JoinAnswer
             ClusterFile = reader.ReadBytes32().ToArray(),
             Size = reader.ReadUInt16(),
             Arrived = reader.ReadList(
-                static (ref WireReader element) => new WaitingNode(element.ReadUInt64(), element.ReadString(), element.ReadString()), 1000),
+                static (ref WireReader element) => new BootstrapCandidate(element.ReadUInt64(), element.ReadString(), element.ReadString()), 1000),
             BlockedReason = reader.ReadString(),
         };
     }

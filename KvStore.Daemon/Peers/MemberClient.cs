@@ -52,7 +52,7 @@ internal sealed class MemberClient(IMemberTransport transport, PeerTimeouts time
     /// <summary>Returns why this node cannot be in one cluster with a waiting node, for the operator. Returns an empty string if it can.</summary>
     /// <param name="self">The name of this node.</param>
     /// <param name="needed">The feature level that the other node must support, or null for any.</param>
-    public async Task<string> BlockedReasonAsync(string self, Hello hello, WaitingNode other, FeatureLevel? needed, CancellationToken stop)
+    public async Task<string> BlockedReasonAsync(string self, Hello hello, BootstrapCandidate other, FeatureLevel? needed, CancellationToken stop)
     {
         try
         {

@@ -15,7 +15,7 @@ namespace KvStore.Daemon.Peers;
 /// <param name="Recovered">The last LSN that the start found in its WAL.</param>
 /// <param name="FeatureLevel">The highest feature level that the peer's release supports.</param>
 /// <param name="IsAtItsAddress">Whether this node has dialled the peer at its address in the topology.</param>
-internal readonly record struct PeerStart(ClusterMember Member, ulong Boot, Lsn Recovered, byte FeatureLevel, bool IsAtItsAddress);
+internal readonly record struct AnnouncedStart(ClusterMember Member, ulong Boot, Lsn Recovered, byte FeatureLevel, bool IsAtItsAddress);
 
 /// <summary>Decides which starts of other members this node accepts, and sends a refused peer the reason.</summary>
 /// <param name="cluster">Returns the current cluster file.</param>
@@ -23,7 +23,7 @@ internal sealed class PeerAdmission(
     IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, MemberClient members, ILogger log)
 {
     private readonly Lock _gate = new();
-    private readonly List<(PeerStart Start, Task<(KvError Reason, string Message)?> Refusal)> _checks = [];
+    private readonly List<(AnnouncedStart Start, Task<(KvError Reason, string Message)?> Refusal)> _checks = [];
     private string _lastLogged = "";
 
     /// <summary>The refusal for a node whose release is too old for the cluster.</summary>
@@ -31,7 +31,7 @@ internal sealed class PeerAdmission(
         $"{name} runs an older release than this cluster allows: install kvd {needed.Release} or newer there";
 
     /// <summary>Admits an authenticated peer. Returns false after refusing the peer and closing its connection.</summary>
-    public async Task<bool> TryAdmitAsync(FrameConnection connection, PeerStart start, CancellationToken stop)
+    public async Task<bool> TryAdmitAsync(FrameConnection connection, AnnouncedStart start, CancellationToken stop)
     {
         if (await RefusalOfAsync(start, stop) is not var (reason, message)) return true;
 
@@ -44,7 +44,7 @@ internal sealed class PeerAdmission(
     }
 
     /// <summary>Returns null if the start is admitted.</summary>
-    public async Task<(KvError Reason, string Message)?> RefusalOfAsync(PeerStart start, CancellationToken stop)
+    public async Task<(KvError Reason, string Message)?> RefusalOfAsync(AnnouncedStart start, CancellationToken stop)
     {
         if (start.FeatureLevel < cluster().Topology.Level.Number) return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
         if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot) && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
@@ -55,7 +55,7 @@ internal sealed class PeerAdmission(
     /// The lanes of one start share a probe. Another start needs its own, because a probe that began before that start
     /// may have found its predecessor.
     /// </summary>
-    private Task<(KvError Reason, string Message)?> CheckAddressAsync(PeerStart start, CancellationToken stop)
+    private Task<(KvError Reason, string Message)?> CheckAddressAsync(AnnouncedStart start, CancellationToken stop)
     {
         lock (_gate)
         {
@@ -72,7 +72,7 @@ internal sealed class PeerAdmission(
     /// A cloned directory has all the secrets of the original. Only the address tells the two apart. Without an answer
     /// there, the peer is neither admitted nor reported as a clone, because its host may only be busy.
     /// </summary>
-    private async Task<(KvError Reason, string Message)?> ProbeAddressAsync(PeerStart start, CancellationToken stop)
+    private async Task<(KvError Reason, string Message)?> ProbeAddressAsync(AnnouncedStart start, CancellationToken stop)
     {
         var member = start.Member;
         try

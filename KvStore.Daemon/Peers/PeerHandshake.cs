@@ -60,13 +60,13 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
         }.Encode(body);
         connection.TrySend(FrameType.HelloAck, 0, body.Written);
         return new PendingPeer((PeerLane)hello.Lane, PeerProof.OfDialer(secret, hello.AuthNonce.Span, nonce),
-            new PeerStart(member!, hello.BootId, new Lsn(hello.RecoveredLsn), hello.FeatureLevel, IsAtItsAddress: false));
+            new AnnouncedStart(member!, hello.BootId, new Lsn(hello.RecoveredLsn), hello.FeatureLevel, IsAtItsAddress: false));
     }
 
     /// <summary>The dialling half. The caller owns the connection.</summary>
     /// <param name="lane">Null only checks whether the member would accept this node.</param>
     /// <exception cref="KvPeerException">Another node answers there.</exception>
-    public async Task<(FrameConnection Connection, PeerStart Start)> DialAsync(ClusterMember member, PeerLane? lane, ClusterFile cluster,
+    public async Task<(FrameConnection Connection, AnnouncedStart Start)> DialAsync(ClusterMember member, PeerLane? lane, ClusterFile cluster,
         CancellationToken ended)
     {
         var nonce = PeerProof.NewNonce();
@@ -96,7 +96,7 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
 
         if (lane is not null)
             connection.TrySend((FrameType)PeerFrame.Proof, 0, PeerProof.OfDialer(cluster.ProofSecret(connection.Key), nonce, ack.AuthNonce.Span));
-        return (connection, new PeerStart(member, ack.BootId, new Lsn(ack.RecoveredLsn), ack.FeatureLevel, IsAtItsAddress: true));
+        return (connection, new AnnouncedStart(member, ack.BootId, new Lsn(ack.RecoveredLsn), ack.FeatureLevel, IsAtItsAddress: true));
     }
 
     private async Task<(FrameConnection Connection, HelloAck Ack)> DialAsync(ClusterMember member, Hello hello, ClusterFile cluster, CancellationToken ended)
@@ -133,7 +133,7 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
 }
 
 /// <summary>A peer whose Hello was answered and whose proof is due.</summary>
-internal sealed record PendingPeer(PeerLane Lane, byte[] ExpectedProof, PeerStart Start);
+internal sealed record PendingPeer(PeerLane Lane, byte[] ExpectedProof, AnnouncedStart Start);
 
 /// <summary>A peer refused this node, or is not the expected member.</summary>
 internal sealed class KvPeerException(string message) : Exception(message);

@@ -111,7 +111,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     public PendingPeer? Accept(FrameConnection connection, Hello hello) => _handshake!.Accept(connection, hello, _cluster);
 
     /// <summary>Receives on an authenticated connection until it ends.</summary>
-    public async Task RunAsync(FrameConnection connection, PeerLane lane, PeerStart start)
+    public async Task RunAsync(FrameConnection connection, PeerLane lane, AnnouncedStart start)
     {
         if (!await _admission!.TryAdmitAsync(connection, start, _stop.Token)) return;
         var peer = start.Member.Id;

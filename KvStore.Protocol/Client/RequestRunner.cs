@@ -55,7 +55,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
             if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
             var mayRetry = policy.MayRetry(reply, out var pauseMs) || (reply.Error?.Code == KvError.NotInitialized && IsAnotherLeft(target, channel));
             if (!mayRetry || deadline.RemainingMs < pauseMs + ShortestAttemptMs)
-                throw reply.Error?.Code == KvError.InvalidRequest && OldNodeRefusal.Of(body, LevelAt(channel)) is { } refusal
+                throw reply.Error?.Code == KvError.InvalidRequest && FeatureLevelRefusal.Of(body, LevelAt(channel)) is { } refusal
                     ? new KvException(refusal, policy.OutcomeOf(reply))
                     : ToException(reply, policy.OutcomeOf(reply));
             avoid = channel;

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Primitives;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;

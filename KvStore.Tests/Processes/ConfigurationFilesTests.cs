@@ -124,7 +124,7 @@ internal sealed class ConfigurationFilesTests
             plan.Add(Encoding.UTF8.GetBytes(key), await _client.GetAsync(key, ReadOptions.Quorum));
         }
 
-        var writer = new PlanWriter([Want("added"), Want("replaced"), .. plan.End(prunes: true)], partitions: 16);
+        var writer = new ConditionalBatches([Want("added"), Want("replaced"), .. plan.End(prunes: true)], partitions: 16);
         await _client.PutAsync(_prefix + changed, "theirs");
         (await Should.ThrowAsync<KvException>(() => writer.RunAsync(_client, default))).Message.ShouldContain($"{changed}' has changed");
         (await StoredAsync()).Select(record => record.ValueText).Distinct().ShouldBe(["old", "theirs"], ignoreOrder: true);

@@ -1,5 +1,5 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;

@@ -2,7 +2,7 @@ using System.Buffers;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
@@ -66,10 +66,10 @@ public sealed class Coordinator
     /// <summary>Reports what this node waits for before it may take part on its cloned directory. Empty ends that. The host keeps the peers away.</summary>
     public void AwaitAdmission(string reason) => Health.AdmissionBlockedReason = reason;
 
-    /// <inheritdoc cref="RollbackDetector.Acknowledge"/>
+    /// <inheritdoc cref="OldCopyDetector.Acknowledge"/>
     public IReadOnlyList<string> AcknowledgeRollbacks() => Health.Rollbacks.Acknowledge();
 
-    /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="RollbackDetector.Compare"/>.</summary>
+    /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="OldCopyDetector.Compare"/>.</summary>
     public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Health.Rollbacks.Compare(body).Encode;
 
     internal Forwarder Forwarder { get; }

@@ -29,7 +29,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
 
     private string SparePath => Path.Combine(directory, WalFormat.SpareName);
 
-    public void Run(GroupTable groups, LogReplay replay, List<(int Offset, int Length)> tail)
+    public void Run(DurableGroupStates groups, LogReplay replay, List<(int Offset, int Length)> tail)
     {
         var previousEnd = replay.DurableEnd;
         var first = SegmentHeader.FirstBatchAfter(groups.Count);
@@ -55,7 +55,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
         RemoveLeftovers();
     }
 
-    private byte[] EncodeHead(GroupTable groups, int previousEnd, int bytes, int first)
+    private byte[] EncodeHead(DurableGroupStates groups, int previousEnd, int bytes, int first)
     {
         var head = new byte[first];
         groups.Write(head.AsSpan(WalFormat.PageBytes));

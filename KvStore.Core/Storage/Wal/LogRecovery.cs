@@ -14,7 +14,7 @@ internal sealed class LogRecovery
     private readonly SegmentScanner _scanner = new();
     private readonly LogScan _scan;
     private readonly SegmentSet _segments = new();
-    private readonly GroupTable _groups = new();
+    private readonly DurableGroupStates _groups = new();
     private int _skipped;
 
     public LogRecovery(IFileSystem fileSystem, string directory, WalOptions options, WalIdentity identity, Prng random)

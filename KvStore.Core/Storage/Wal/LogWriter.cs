@@ -19,7 +19,7 @@ internal sealed class LogWriter : IWorkItem
     private readonly SubmissionQueue _queue;
     private readonly SegmentSet _segments;
     private readonly SegmentWriter _writer;
-    private readonly GroupTable _groups;
+    private readonly DurableGroupStates _groups;
     private readonly Retention _retention;
     private readonly ILane _lane;
     private readonly WorkItem _markTimer;
@@ -45,7 +45,7 @@ internal sealed class LogWriter : IWorkItem
 
     public LogWriter(
         WalOptions options, IClock clock, IScheduler scheduler, IWalListener listener, SubmissionQueue queue, SegmentSet segments,
-        SegmentWriter writer, GroupTable groups, Retention retention, Lsn durable)
+        SegmentWriter writer, DurableGroupStates groups, Retention retention, Lsn durable)
     {
         (_options, _clock, _scheduler, _listener) = (options, clock, scheduler, listener);
         (_queue, _segments, _writer, _groups, _retention) = (queue, segments, writer, groups, retention);

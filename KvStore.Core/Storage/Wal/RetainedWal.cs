@@ -36,7 +36,7 @@ public sealed class RetainedWal : IDisposable
         }
 
         var segment = _scan.Segments[_next++];
-        _replay ??= new LogReplay(_scan, _scanner, begin(), new GroupTable(), new SegmentSet());
+        _replay ??= new LogReplay(_scan, _scanner, begin(), new DurableGroupStates(), new SegmentSet());
         if (_replay.ReplaySegment(segment, tail: []) is not { } corruption) return null;
         (_replay, _lastCorrupt) = (null, segment.Header.Number);
         return corruption;

@@ -12,7 +12,7 @@ public static class WalInspection
     public static WalReport Inspect(IFileSystem fs, string directory)
     {
         ArgumentNullException.ThrowIfNull(fs);
-        var groups = new GroupTable();
+        var groups = new DurableGroupStates();
         var entries = new EntryBounds();
         return Run(fs, directory, "", entries, groups, (identity, numbers, scan, replay) => new WalReport(
             identity,
@@ -28,7 +28,7 @@ public static class WalInspection
     /// <param name="prefix">In front of the names of the files: those of a previous member's WAL were set aside.</param>
     /// <exception cref="WalRefusedException">Of a newer format, or segments of several nodes.</exception>
     internal static (WalIdentity Owner, WalCorruption? Corruption) Replay(IFileSystem fs, string directory, IWalReplay target, string prefix = "") =>
-        Run(fs, directory, prefix, target, new GroupTable(), static (identity, _, scan, _) => (identity, scan.Corruption));
+        Run(fs, directory, prefix, target, new DurableGroupStates(), static (identity, _, scan, _) => (identity, scan.Corruption));
 
     /// <summary>Replays all intact batches of a log in which <see cref="Replay"/> has found corruption (<see cref="LogSalvage"/>).</summary>
     /// <exception cref="WalRefusedException">A newer release wrote a record.</exception>
@@ -45,7 +45,7 @@ public static class WalInspection
 
     /// <summary>Replays the log, and describes it while its files are open. Default if there is none.</summary>
     private static T? Run<T>(
-        IFileSystem fs, string directory, string prefix, IWalReplay target, GroupTable groups, Func<WalIdentity, List<ulong>, LogScan, LogReplay, T> describe)
+        IFileSystem fs, string directory, string prefix, IWalReplay target, DurableGroupStates groups, Func<WalIdentity, List<ulong>, LogScan, LogReplay, T> describe)
     {
         var numbers = LogFiles.List(fs, directory, prefix);
         if (numbers.Count == 0) return default;

@@ -30,12 +30,12 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
         var paths = program.Length == 0 || program.Contains('/')
             ? [program]
             : (environment("PATH") ?? "/bin:/usr/bin").Split(':').Select(directory => Path.Join(directory.Length > 0 ? directory : ".", program));
-        var error = ProcessCalls.NoSuchFile;
+        var error = ProcessSyscalls.NoSuchFile;
         foreach (var path in paths)
         {
             byte[] name = [.. RawArguments.ToBytes(path), 0];
-            if (ProcessCalls.Access(name, Execute) == 0 && !Directory.Exists(path)) return this with { Location = path };
-            if (ProcessCalls.Access(name, Exists) == 0) error = ProcessCalls.AccessDenied;
+            if (ProcessSyscalls.Access(name, Execute) == 0 && !Directory.Exists(path)) return this with { Location = path };
+            if (ProcessSyscalls.Access(name, Exists) == 0) error = ProcessSyscalls.AccessDenied;
             else if (path == program) error = Marshal.GetLastPInvokeError();
         }
 
@@ -47,14 +47,14 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
     {
         var reason = error switch
         {
-            ProcessCalls.NoSuchFile when File.Exists(Location) => "its interpreter does not exist; check its #! line",
-            ProcessCalls.NoSuchFile when Words[0].Contains(' ') => "not found. No shell splits it: write separate words, or sh -c '...'",
-            ProcessCalls.NoSuchFile => Words[0].Contains('/') ? "no such file" : "not found in PATH",
-            ProcessCalls.AccessDenied => "it is not an executable file for this user",
-            ProcessCalls.BadFormat => "it is not a program; a script must begin with a line such as #!/bin/sh",
+            ProcessSyscalls.NoSuchFile when File.Exists(Location) => "its interpreter does not exist; check its #! line",
+            ProcessSyscalls.NoSuchFile when Words[0].Contains(' ') => "not found. No shell splits it: write separate words, or sh -c '...'",
+            ProcessSyscalls.NoSuchFile => Words[0].Contains('/') ? "no such file" : "not found in PATH",
+            ProcessSyscalls.AccessDenied => "it is not an executable file for this user",
+            ProcessSyscalls.BadFormat => "it is not a program; a script must begin with a line such as #!/bin/sh",
             _ => Marshal.GetPInvokeErrorMessage(error),
         };
-        return new CannotRunException($"cannot run '{Name}': {reason}", error == ProcessCalls.NoSuchFile ? ExitCode.CommandNotFound : ExitCode.CannotRun);
+        return new CannotRunException($"cannot run '{Name}': {reason}", error == ProcessSyscalls.NoSuchFile ? ExitCode.CommandNotFound : ExitCode.CannotRun);
     }
 }
 

@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Children;
 /// <param name="IsExpired">It was killed, or not started, because <see cref="ChildOptions.Remaining"/> ran out.</param>
 internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpired = false)
 {
-    public static ChildExit Killed => OfWaitStatus(ProcessCalls.SigKill);
+    public static ChildExit Killed => OfWaitStatus(ProcessSyscalls.SigKill);
 
     public bool IsSuccess => Code == 0;
 
@@ -17,7 +17,7 @@ internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpir
     /// What a command of kvctl returns to end in the same way. For these signals systemd reports a clean stop, and a shell leaves its loop, only if kvctl
     /// itself dies of them.
     /// </summary>
-    public int OwnCode => Signal is ProcessCalls.SigHup or ProcessCalls.SigInt or ProcessCalls.SigTerm ? ExitCode.BySignal(Signal) : Code;
+    public int OwnCode => Signal is ProcessSyscalls.SigHup or ProcessSyscalls.SigInt or ProcessSyscalls.SigTerm ? ExitCode.BySignal(Signal) : Code;
 
     public static ChildExit OfWaitStatus(int status) => (status & 0x7F) is var signal and not 0 ? new(128 + signal, signal) : new((status >> 8) & 0xFF);
 

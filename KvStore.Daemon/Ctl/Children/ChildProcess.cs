@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Ctl.Arguments;
 using Microsoft.Win32.SafeHandles;
-using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+using static KvStore.Daemon.Ctl.Children.ProcessSyscalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 

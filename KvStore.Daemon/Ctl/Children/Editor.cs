@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Ctl.Arguments;
-using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+using static KvStore.Daemon.Ctl.Children.ProcessSyscalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 

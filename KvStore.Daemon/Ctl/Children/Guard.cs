@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Daemon.Ctl.Output;
-using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+using static KvStore.Daemon.Ctl.Children.ProcessSyscalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 
@@ -155,7 +155,7 @@ internal sealed unsafe class Guard
     private bool Reap()
     {
         int pid;
-        while ((pid = ProcessCalls.Wait(-1, out var status, NoHang | (_start.HasTerminal ? StopsAndContinues : 0))) > 0)
+        while ((pid = ProcessSyscalls.Wait(-1, out var status, NoHang | (_start.HasTerminal ? StopsAndContinues : 0))) > 0)
             if (pid == _command && _report is null) OnCommandChanged(status);
         return pid == 0 && (_report is null || _sessions is [] || ProcessStatus.Descendants(_sessions).Count > 0);
     }

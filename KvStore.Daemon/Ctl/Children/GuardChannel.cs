@@ -55,7 +55,7 @@ internal sealed unsafe class GuardChannel(int descriptor) : IDisposable
     public static (GuardChannel, GuardChannel) Pair()
     {
         var ends = stackalloc int[2];
-        ProcessCalls.Checked(ProcessCalls.SocketPair(Unix, SequencedPackets | ProcessCalls.CloseOnExec, 0, ends));
+        ProcessSyscalls.Checked(ProcessSyscalls.SocketPair(Unix, SequencedPackets | ProcessSyscalls.CloseOnExec, 0, ends));
         return (new GuardChannel(ends[0]), new GuardChannel(ends[1]));
     }
 
@@ -64,7 +64,7 @@ internal sealed unsafe class GuardChannel(int descriptor) : IDisposable
     {
         try
         {
-            _ = ProcessCalls.Send(_socket, &message, sizeof(GuardMessage), DoNotWait | NoSignal);
+            _ = ProcessSyscalls.Send(_socket, &message, sizeof(GuardMessage), DoNotWait | NoSignal);
         }
         catch (ObjectDisposedException)
         {
@@ -78,13 +78,13 @@ internal sealed unsafe class GuardChannel(int descriptor) : IDisposable
         while (true)
         {
             GuardMessage message;
-            var count = ProcessCalls.Receive(_socket, &message, sizeof(GuardMessage), waits ? 0 : DoNotWait);
+            var count = ProcessSyscalls.Receive(_socket, &message, sizeof(GuardMessage), waits ? 0 : DoNotWait);
             if (count == sizeof(GuardMessage)) return message;
             var error = count < 0 ? Marshal.GetLastPInvokeError() : 0;
             if (error == WouldBlock) return null;
 
             // A peer that exits with unread messages causes one reset, which is reported ahead of the last message that it sent.
-            if (error is not (ProcessCalls.InterruptedCall or ConnectionReset)) return new GuardMessage(GuardMessageKind.Closed);
+            if (error is not (ProcessSyscalls.InterruptedCall or ConnectionReset)) return new GuardMessage(GuardMessageKind.Closed);
         }
     }
 

@@ -9,16 +9,16 @@ internal sealed unsafe class SignalDisposition : IDisposable
     public SignalDisposition(int signal, nint handler)
     {
         Signal = signal;
-        fixed (long* before = _before) _ = ProcessCalls.ExchangeAction(signal, null, before);
-        _ = ProcessCalls.SetHandler(signal, handler);
+        fixed (long* before = _before) _ = ProcessSyscalls.ExchangeAction(signal, null, before);
+        _ = ProcessSyscalls.SetHandler(signal, handler);
     }
 
     public int Signal { get; }
 
-    public bool WasIgnored => _before[0] == ProcessCalls.IgnoreHandler;
+    public bool WasIgnored => _before[0] == ProcessSyscalls.IgnoreHandler;
 
     public void Dispose()
     {
-        fixed (long* before = _before) _ = ProcessCalls.ExchangeAction(Signal, before, null);
+        fixed (long* before = _before) _ = ProcessSyscalls.ExchangeAction(Signal, before, null);
     }
 }

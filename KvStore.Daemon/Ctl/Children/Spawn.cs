@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+using static KvStore.Daemon.Ctl.Children.ProcessSyscalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 

@@ -1,4 +1,4 @@
-using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+using static KvStore.Daemon.Ctl.Children.ProcessSyscalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 

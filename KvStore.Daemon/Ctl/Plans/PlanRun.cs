@@ -37,7 +37,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var cost = writes.Count > 1 ? await HistoryCost.AskAsync(client, prefix, context.Interrupted) : HistoryCost.None;
         var writer = WriterOf(writes);
         var goesOn = Rollback is not null && !writer.IsAtomic;
-        if (!goesOn && Rollback?.Changed is [var changed, ..]) throw PlanWriter.Conflict(changed.Span);
+        if (!goesOn && Rollback?.Changed is [var changed, ..]) throw ConditionalBatches.Conflict(changed.Span);
         if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
 
         // A reader that leaves, such as head, must not end the command with a false success.
@@ -67,7 +67,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         output.Print(result.Json(), result.CountsText);
         return End();
 
-        PlanWriter WriterOf(List<WriteOperation> planned) =>
+        ConditionalBatches WriterOf(List<WriteOperation> planned) =>
             new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
     }
 

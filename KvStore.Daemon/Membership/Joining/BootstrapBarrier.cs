@@ -34,7 +34,7 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
             return new JoinAnswer
             {
                 Size = plan.Size,
-                Arrived = [.. _there.Select(one => new WaitingNode(one.Arrival.Incarnation, one.Arrival.Name, one.Arrival.Address))],
+                Arrived = [.. _there.Select(one => new BootstrapCandidate(one.Arrival.Incarnation, one.Arrival.Name, one.Arrival.Address))],
                 BlockedReason = Chosen.FirstOrDefault(one => one.BlockedReason.Length > 0)?.BlockedReason ?? ZoneFault() ?? "",
             };
         }

@@ -132,9 +132,9 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
     private async Task<JoinAnswer> AddAsync(KvNode node, Topology topology, JoinApplication application)
     {
         var (client, self) = (platform.Members, lifecycle.Identity.Incarnation);
-        var applicant = new WaitingNode(application.Incarnation, application.Name, application.Address);
+        var applicant = new BootstrapCandidate(application.Incarnation, application.Name, application.Address);
         var members = topology.Members.Where(member => node.IsAlive(member.Id))
-            .Select(member => new WaitingNode(member.Incarnation, member.Name, member.Address)).ToList();
+            .Select(member => new BootstrapCandidate(member.Incarnation, member.Name, member.Address)).ToList();
         var answer = new JoinAnswer { Size = members.Count + 1, Arrived = [.. members, applicant], BlockedReason = application.BlockedReason };
         var hello = MemberClient.HelloOf(lifecycle.Identity);
         var reason = await client.BlockedReasonAsync(topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);

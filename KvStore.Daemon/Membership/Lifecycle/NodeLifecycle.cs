@@ -44,7 +44,7 @@ internal sealed class NodeLifecycle : IDisposable
     private readonly ILogger _log;
     private readonly Lock _store = new();
     private readonly Lock _changing = new();
-    private readonly MemberDirectory _directory;
+    private readonly MembershipFiles _directory;
     private readonly OldWalHandoff _oldWals;
     private readonly SplitBrain _splitBrain;
     private readonly CloneAdmission _clone;
@@ -58,7 +58,7 @@ internal sealed class NodeLifecycle : IDisposable
     public NodeLifecycle(KvdConfig config, NodeOptions options, IPlatform platform, INodeRunner runner, ILogger log)
     {
         (_name, _platform, _runner, _log) = (config.NodeName, platform, runner, log);
-        _directory = new MemberDirectory(config, options, platform, log);
+        _directory = new MembershipFiles(config, options, platform, log);
         _clone = new CloneAdmission(this, platform, config.DataDirectory, _directory.Origin, log);
         _oldWals = new OldWalHandoff(platform, config.DataDirectory, log, DeleteOldFiles);
         _splitBrain = new SplitBrain(platform, log);
@@ -87,7 +87,7 @@ internal sealed class NodeLifecycle : IDisposable
 
     public UInt128 ClusterId => Cluster?.Topology.ClusterId ?? 0;
 
-    /// <inheritdoc cref="MemberDirectory.Cluster"/>
+    /// <inheritdoc cref="MembershipFiles.Cluster"/>
     public ClusterFile? Cluster => _directory.Cluster;
 
     public NodeIdentity Identity => _directory.Identity;

@@ -36,7 +36,7 @@ public sealed class JoinClientTests
     {
         using var stop = new CancellationTokenSource();
         await using var host = new ScriptedNode();
-        var answer = new JoinAnswer { Size = 3, Arrived = [new WaitingNode(3, "n3", "127.0.0.1:1")] };
+        var answer = new JoinAnswer { Size = 3, Arrived = [new BootstrapCandidate(3, "n3", "127.0.0.1:1")] };
         host.On((FrameType)0x48, _ => ScriptedReply.Of((FrameType)0x49, answer.Encode));
         var attempts = 0;
         var pending = new PendingCluster { Address = "b:1", Hosts = [host.Address], Invitation = default };

@@ -77,7 +77,7 @@ public sealed class PeerAdmissionTests
     private static HelloAck AckOf(ulong boot) => new() { Incarnation = s_peer.Incarnation, BootId = boot };
 
     private Task<(KvError Reason, string Message)?> DialAsync(ulong boot) => _admission.RefusalOfAsync(
-        new PeerStart(s_peer, boot, default, FeatureLevel.Newest.Number, IsAtItsAddress: false),
+        new AnnouncedStart(s_peer, boot, default, FeatureLevel.Newest.Number, IsAtItsAddress: false),
         CancellationToken.None);
 
     private sealed class Node : IPeerListener

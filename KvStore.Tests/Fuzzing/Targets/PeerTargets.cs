@@ -101,7 +101,7 @@ internal static class PeerTargets
             Covers = [$"{nameof(JoinAnswer)}.{nameof(JoinAnswer.Decode)}"],
             Valid = random =>
                 RandomMessages.Bytes(
-                    new JoinAnswer { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new WaitingNode(7, "n1", "a:7400")],
+                    new JoinAnswer { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new BootstrapCandidate(7, "n1", "a:7400")],
                     BlockedReason = "n2 cannot reach n3" }.Encode),
             Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinAnswer.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],

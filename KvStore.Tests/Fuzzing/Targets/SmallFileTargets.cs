@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Primitives;
@@ -87,7 +87,7 @@ internal static class SmallFileTargets
         OnDisk("peers", ["PeerWatermarks"], PeerWatermarks.FileName, RepairEnd,
             (disk, random) => disk.SetContent($"{Directory}/{PeerWatermarks.FileName}", RandomMarks(random).Encode()), disk =>
                 PeerWatermarks.Open(disk, Directory, new NodeNotes()).Encode()),
-        OnDisk("starts", [nameof(StartsFile), nameof(KnownStarts), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
+        OnDisk("starts", [nameof(StartsFile), nameof(KnownStarts), nameof(OldCopyDetector)], StartsFile.FileName, RepairEnd,
             (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk =>
                 StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
         OnDisk("clock", [nameof(ClockFile)], ClockFile.FileName, RepairEnd,

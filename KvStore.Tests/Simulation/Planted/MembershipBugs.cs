@@ -13,7 +13,7 @@ internal static class MembershipBugs
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
         new("joined-in-memory-only", "a node writes its cluster file before it takes part",
-            new PlantedEdit($"{Lifecycle}/MemberDirectory.cs", "cluster.Write(_files, _path);\n        _platform.MarkAsOriginal();", "")),
+            new PlantedEdit($"{Lifecycle}/MembershipFiles.cs", "cluster.Write(_files, _path);\n        _platform.MarkAsOriginal();", "")),
         new("old-wal-not-sent", "the cluster gets the fast writes in a previous member's WAL",
             new PlantedEdit($"{Lifecycle}/OldWalHandoff.cs", "await SendAsync(writes, topology, cluster);\n            if (writes.Count > 0) return 0;", ""))
         {

@@ -25,7 +25,7 @@ internal static class StorageBugs
         },
         new("recycle-last-vote", "a segment goes when later ones hold newer votes",
             new PlantedEdit(
-                Wal + "GroupTable.cs", "RecordPayload.HardState(payload)", "RecordPayload.HardState(payload) with { Vote = 0 }")),
+                Wal + "DurableGroupStates.cs", "RecordPayload.HardState(payload)", "RecordPayload.HardState(payload) with { Vote = 0 }")),
         new("skip-needed-entry", "a start skips a segment only if its entries are in tables",
             new PlantedEdit(Wal + "SkippedSegments.cs", "group.LastIndex <= applied(group.Partition)", "applied(group.Partition) > LogIndex.Zero"))
         {

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;

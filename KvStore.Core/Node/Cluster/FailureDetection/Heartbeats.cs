@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;

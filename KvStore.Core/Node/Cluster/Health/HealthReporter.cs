@@ -1,6 +1,6 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
@@ -69,7 +69,7 @@ internal sealed class HealthReporter(
     /// <summary>The median of the members' clocks, since the Unix epoch. Any thread.</summary>
     public long WallMs => context.Clock.WallMs;
 
-    public RollbackDetector Rollbacks { get; } = new(context, watermarks);
+    public OldCopyDetector Rollbacks { get; } = new(context, watermarks);
 
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
     public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";

@@ -60,7 +60,7 @@ internal sealed class EditCommand : CtlCommand
         }
         catch (Exception) when (hangup.IsCancellationRequested)
         {
-            return ExitCode.BySignal(ProcessCalls.SigHup);
+            return ExitCode.BySignal(ProcessSyscalls.SigHup);
         }
 
         var result = PlanDocument.Of(plan, isPlan: false);
@@ -79,7 +79,7 @@ internal sealed class EditCommand : CtlCommand
             if (!isForced && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
             var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
             if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
-                await new PlanWriter([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
+                await new ConditionalBatches([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
             isSaved = true;
         }
         finally

@@ -93,8 +93,8 @@ internal sealed class EditedFile
     /// <summary>The runtime's own messages repeat the path, or do not name the cause.</summary>
     private static string CauseOf(Exception failure) => failure switch
     {
-        FileNotFoundException or DirectoryNotFoundException => Marshal.GetPInvokeErrorMessage(ProcessCalls.NoSuchFile),
-        UnauthorizedAccessException => Marshal.GetPInvokeErrorMessage(ProcessCalls.AccessDenied),
+        FileNotFoundException or DirectoryNotFoundException => Marshal.GetPInvokeErrorMessage(ProcessSyscalls.NoSuchFile),
+        UnauthorizedAccessException => Marshal.GetPInvokeErrorMessage(ProcessSyscalls.AccessDenied),
         { HResult: > 0 and var errno } => Marshal.GetPInvokeErrorMessage(errno),
         _ => failure.Message,
     };

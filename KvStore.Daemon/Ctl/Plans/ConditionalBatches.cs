@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Plans;
 
 /// <summary>Sends the conditional writes of a plan in as few batches as possible, and stops at the first that fails.</summary>
-internal sealed class PlanWriter
+internal sealed class ConditionalBatches
 {
     /// <summary>More than an operation takes beside its key and its value.</summary>
     private const int OperationBytes = 64;
@@ -13,7 +13,7 @@ internal sealed class PlanWriter
     private readonly List<List<WriteOperation>> _batches = [];
 
     /// <param name="costOf">Returns the <see cref="HistoryCost"/> of a write.</param>
-    public PlanWriter(IEnumerable<WriteOperation> writes, int partitions, Func<WriteOperation, int>? costOf = null)
+    public ConditionalBatches(IEnumerable<WriteOperation> writes, int partitions, Func<WriteOperation, int>? costOf = null)
     {
         foreach (var partition in writes.GroupBy(write => KeyPartition.Of(write.Key.Span, partitions)))
         {

@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Cluster.Rollback;
+namespace KvStore.Core.Node.Cluster.OldCopies;
 
 /// <summary>
 /// The WAL position that each peer must recover when it restarts. A node writes every vote and acknowledgement to its WAL before it sends it, and reports in

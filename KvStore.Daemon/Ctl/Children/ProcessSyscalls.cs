@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace KvStore.Daemon.Ctl.Children;
 
 /// <summary>The system calls for processes and signals. The numbers are those of x86-64 and arm64, which agree.</summary>
-internal static unsafe partial class ProcessCalls
+internal static unsafe partial class ProcessSyscalls
 {
     public const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigUsr2 = 12, SigPipe = 13, SigAlrm = 14, SigTerm = 15;
     public const int SigChld = 17, SigCont = 18, SigTstp = 20, SigTtin = 21, SigTtou = 22;

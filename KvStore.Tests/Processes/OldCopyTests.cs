@@ -12,7 +12,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>Key histories, their authors and rollbacks, through all listeners of a secured cluster.</summary>
 [TestFixture]
 [NonParallelizable]
-internal sealed class RollbackTests
+internal sealed class OldCopyTests
 {
     private KvdCluster _cluster = null!;
     private KvClient _client = null!;

@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>The state of every group, as of the last durable record. Recovery owns it first, and then the log's thread.</summary>
-internal sealed class GroupTable
+internal sealed class DurableGroupStates
 {
     private readonly Dictionary<ushort, GroupState> _groups = [];
 

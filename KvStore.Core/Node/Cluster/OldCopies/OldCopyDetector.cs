@@ -7,7 +7,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Cluster.Rollback;
+namespace KvStore.Core.Node.Cluster.OldCopies;
 
 /// <summary>
 /// Finds out that a member took part in the cluster on an old copy of its data, and remembers that until an operator acknowledges it.
@@ -18,7 +18,7 @@ namespace KvStore.Core.Node.Cluster.Rollback;
 /// returns, the first frame of each connection brings it the history of the other side, before any append can cut its log. n2 then is a witness: it takes
 /// no more frames, so that an operator can export its data. Its connections stay open for one more timeout, so that n3 gets the proof, too.
 /// </remarks>
-internal sealed class RollbackDetector(NodeContext context, PeerWatermarks watermarks)
+internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks watermarks)
 {
     private const long CheckEveryNs = 1_000_000_000;
 

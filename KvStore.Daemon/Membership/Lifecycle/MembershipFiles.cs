@@ -17,7 +17,7 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// The durable steps of the <see cref="NodeLifecycle"/>, which also does the locking. A step of several writes first records its intent in one file, so the
 /// next start can finish it after a crash.
 /// </summary>
-internal sealed class MemberDirectory
+internal sealed class MembershipFiles
 {
     private readonly KvdConfig _config;
     private readonly NodeOptions _options;
@@ -28,7 +28,7 @@ internal sealed class MemberDirectory
 
     /// <summary>Finishes an interrupted rejoin or forced recovery, and counts this start in the identity file.</summary>
     /// <exception cref="IOException">The directory cannot be read or written.</exception>
-    public MemberDirectory(KvdConfig config, NodeOptions options, IPlatform platform, ILogger log)
+    public MembershipFiles(KvdConfig config, NodeOptions options, IPlatform platform, ILogger log)
     {
         (_config, _options, _platform, _files, _path, _log) = (config, options, platform, platform.Files, config.DataDirectory, log);
         DataReset.Finish(_files, _path);

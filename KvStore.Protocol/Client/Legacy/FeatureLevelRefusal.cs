@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>A node of release 0.1 takes a write of a later feature level for malformed. The caller gets the refusal of a newer node instead.</summary>
-internal static class OldNodeRefusal
+internal static class FeatureLevelRefusal
 {
     /// <summary>Returns null if the feature level is not why the request was refused.</summary>
     /// <param name="level">An upper bound of the cluster's feature level.</param>
