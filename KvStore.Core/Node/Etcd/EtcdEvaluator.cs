@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -1,5 +1,5 @@
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Etcd.Retention;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;

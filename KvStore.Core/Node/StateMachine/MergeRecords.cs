@@ -1,4 +1,3 @@
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;

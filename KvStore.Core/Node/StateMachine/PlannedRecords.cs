@@ -1,4 +1,4 @@
-using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;

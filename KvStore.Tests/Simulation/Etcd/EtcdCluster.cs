@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using static KvStore.Tests.Processes.Etcd.EtcdClient;

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

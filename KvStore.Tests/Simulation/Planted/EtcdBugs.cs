@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class EtcdBugs
 {
     private const string Latches = "KvStore.Core/Node/Replicas/Writes/Latches.cs";
-    private const string History = "KvStore.Core/Node/StateMachine/History/";
+    private const string History = "KvStore.Core/Node/Etcd/StateMachine/";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -39,7 +39,7 @@ internal static class EtcdBugs
         },
         new("call-without-barrier", "a majority confirms the primary before an etcd call reads",
             new PlantedEdit(
-                "KvStore.Core/Node/Requests/Etcd/RoutedEtcdCall.cs",
+                "KvStore.Core/Node/Etcd/Requests/RoutedEtcdCall.cs",
                 "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this })",
                 "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this, "
                 + "Consistency = ReadConsistency.Local })"))

@@ -1,8 +1,8 @@
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;

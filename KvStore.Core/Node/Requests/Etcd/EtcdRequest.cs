@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Etcd.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -1,7 +1,7 @@
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -1,9 +1,10 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>
 /// Makes the <see cref="EtcdHistoryRow"/> of one entry. <see cref="Read"/> fetches what that needs before the store changes, because it may need the disk.

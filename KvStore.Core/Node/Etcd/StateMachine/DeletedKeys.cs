@@ -2,7 +2,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>
 /// The keys that the deletion of a range has found, with their last records. They are packed into large arrays, because the garbage collector stops all

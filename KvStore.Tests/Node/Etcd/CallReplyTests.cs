@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.Etcd;
 
 internal sealed class CallReplyTests
 {

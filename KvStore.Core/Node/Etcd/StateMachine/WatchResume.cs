@@ -1,7 +1,7 @@
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>Proves that a watch has missed nothing, although the rows from its start on are gone.</summary>
 /// <remarks>

@@ -1,11 +1,12 @@
+using KvStore.Core.Node.Etcd.StateMachine;
+using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.Etcd.Retention;
 
 /// <summary>Keeps the etcd history within its age and its size, and drops the rows before a Compact call.</summary>
 internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit limits, LocalReplica led) : IRetention

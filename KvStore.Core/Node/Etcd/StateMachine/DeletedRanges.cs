@@ -1,7 +1,7 @@
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>
 /// Says where the dropped rows of the history have deleted keys, so that a watch elsewhere can resume without them. It is

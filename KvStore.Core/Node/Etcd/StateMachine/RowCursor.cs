@@ -2,7 +2,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>Reads the rows of the history in order, one part at a time. It may block on the disk.</summary>
 internal ref struct RowCursor(EtcdHistoryView history, long revision, int part = 0)

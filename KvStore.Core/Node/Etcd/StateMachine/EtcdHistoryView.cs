@@ -4,7 +4,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>Reads the <see cref="EtcdKeys"/> and their history from one pinned state.</summary>
 internal sealed class EtcdHistoryView

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.Etcd;
 
 /// <summary>Which of the waiters for a lock a feed wakes, and when.</summary>
 public sealed class LockQueueTests

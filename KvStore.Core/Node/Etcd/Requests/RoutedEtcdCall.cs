@@ -1,20 +1,20 @@
-using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Etcd;
+namespace KvStore.Core.Node.Etcd.Requests;
 
 /// <summary>Runs a <see cref="EtcdEvaluator"/> at the primary, and logs its writes. A call that writes is a computed write.</summary>
 /// <remarks>

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>
 /// The system record 'h' at feature level 3. Its presence also enables the larger limits of that level, so replicas agree

@@ -2,7 +2,7 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>Answers a <see cref="HistoryRequest"/> from a pinned state.</summary>
 internal static class EtcdHistoryPage

@@ -1,10 +1,11 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>Encodes the changes of one entry as they come, and stores them as a <see cref="EtcdHistoryRow"/>. One thread uses it from start to end.</summary>
 /// <param name="hasParts">Whether a large row is divided, as it is at feature level 3.</param>

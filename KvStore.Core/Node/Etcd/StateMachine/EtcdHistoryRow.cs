@@ -1,11 +1,12 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.History;
+namespace KvStore.Core.Node.Etcd.StateMachine;
 
 /// <summary>
 /// What one entry did to the <see cref="EtcdKeys"/>. Each such entry has the next etcd revision, so revisions have no gaps, and a missing row is noticed.
