@@ -13,6 +13,7 @@ using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.Snapshots;

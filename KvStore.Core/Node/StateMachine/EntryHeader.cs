@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

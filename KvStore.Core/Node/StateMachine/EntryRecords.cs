@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;

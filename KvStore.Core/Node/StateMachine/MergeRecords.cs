@@ -1,4 +1,4 @@
-using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;

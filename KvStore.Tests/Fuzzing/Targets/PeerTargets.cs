@@ -1,13 +1,13 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Etcd.StateMachine;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;

@@ -1,6 +1,6 @@
 using System.Text;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage;

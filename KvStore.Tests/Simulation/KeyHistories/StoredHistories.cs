@@ -1,5 +1,5 @@
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Scrub;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Storage;
 using Shouldly;
 

@@ -1,5 +1,5 @@
 using KvStore.Tests.Daemon.Ctl.Undo;
-using KvStore.Tests.Node;
+using KvStore.Tests.Node.KeyHistories;
 using KvStore.Tests.Simulation.KeyHistories;
 
 namespace KvStore.Tests.Simulation.Planted;
@@ -7,7 +7,7 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes in key histories.</summary>
 internal static class HistoryBugs
 {
-    private const string Folder = "KvStore.Core/Node/StateMachine/KeyHistories/";
+    private const string Folder = "KvStore.Core/Node/KeyHistories/StateMachine/";
     private const string Head = Folder + "KeyHistoryHead.cs";
     private const string Plan = Folder + "PlannedKeyHistory.cs";
     private const string Policy = Folder + "KeyHistoryPolicyEntry.cs";

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Reads;
@@ -8,7 +9,6 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

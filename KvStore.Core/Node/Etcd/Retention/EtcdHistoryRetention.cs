@@ -1,6 +1,6 @@
 using KvStore.Core.Node.Etcd.StateMachine;
-using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

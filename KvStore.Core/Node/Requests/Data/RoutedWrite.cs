@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

@@ -1,10 +1,11 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>Answers a <see cref="KeyHistoryRequest"/> from a pinned state. It may block on the disk.</summary>
 /// <remarks>The store has log times. The request and the reply have the times of the cluster's clock.</remarks>

@@ -3,7 +3,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>
 /// What may follow the operations of a Write or a Merge: u8 1 = purge, the author, and at feature level 4 u64 clock

@@ -5,7 +5,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.Retention;
 
 /// <summary>
 /// Measures the conflict journal and the idempotency ids of a partition, and drops the oldest conflicts beyond the limit.

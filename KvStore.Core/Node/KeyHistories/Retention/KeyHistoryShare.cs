@@ -1,11 +1,12 @@
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.KeyHistories.Retention;
 
 /// <summary>Decides by how much the key histories of a partition must shrink.</summary>
 /// <remarks>

@@ -1,7 +1,7 @@
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>Goes through the heads of a partition in the order of their system keys. It may block on the disk.</summary>
 internal static class HeadScan

@@ -1,6 +1,6 @@
-using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.KeyHistories.Retention;
 
 /// <summary>Says what one pass drops of the histories of one policy.</summary>
 /// <param name="agedMs">The values that ended by this time are too old.</param>

@@ -1,12 +1,13 @@
+using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Data;
+namespace KvStore.Core.Node.KeyHistories.Requests;
 
 /// <summary>Reads a page of the key histories of a partition. Answered by a <see cref="KeyHistoryReply"/>.</summary>
 internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IRequest<ReadKeyHistory>

@@ -1,12 +1,13 @@
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.KeyHistories.Retention;
 
 /// <summary>Logs the history policies of the topology in a partition, and keeps its key histories within their limits.</summary>
 /// <remarks>

@@ -4,7 +4,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.Retention;
 
 /// <summary>Computes how many bytes the disks of a partition leave for one kind of history.</summary>
 /// <remarks>

@@ -1,10 +1,11 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>
 /// The two system records about all key histories of a partition: 'p' has its <see cref="HistoryPolicies"/>, and 'b'

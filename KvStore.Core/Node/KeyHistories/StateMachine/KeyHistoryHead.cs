@@ -4,7 +4,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>Where one <see cref="RecordedChange"/> is stored.</summary>
 /// <param name="Bytes">Its size, as the limits count it.</param>

@@ -1,9 +1,10 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>
 /// Makes the changes of the key histories for one entry. <see cref="Read"/> fetches what that needs before the store

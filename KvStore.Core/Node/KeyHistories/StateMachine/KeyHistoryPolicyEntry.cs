@@ -1,10 +1,11 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>An entry that gives a partition the <see cref="HistoryPolicies"/> of a topology, unless it has those of a later one.</summary>
 internal sealed class KeyHistoryPolicyEntry : EntryHandler

@@ -1,10 +1,11 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>An entry that drops old changes of some keys. Each has bytes16 key and the two u64 of its <see cref="KeyHistoryCutoff"/>.</summary>
 internal sealed class KeyHistoryTrimEntry : EntryHandler

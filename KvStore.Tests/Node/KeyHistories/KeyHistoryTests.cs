@@ -1,7 +1,7 @@
 using System.Text;
-using KvStore.Core.Node.Gc;
+using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage;
@@ -11,7 +11,7 @@ using KvStore.Tests.Storage;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.KeyHistories;
 
 /// <summary>Key histories in the state machine, on records in memory, and on records that only the disk has.</summary>
 [TestFixture(false)]

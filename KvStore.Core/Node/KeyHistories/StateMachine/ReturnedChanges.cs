@@ -3,7 +3,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine.KeyHistories;
+namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>Finds the changes that return a key to a record that its history has, as a rollback does.</summary>
 internal static class ReturnedChanges

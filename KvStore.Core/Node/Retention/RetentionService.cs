@@ -1,13 +1,14 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Etcd.Retention;
+using KvStore.Core.Node.KeyHistories.Retention;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Gc;
+namespace KvStore.Core.Node.Retention;
 
 /// <summary>Limits one kind of system records in a partition, during one term of its primary. Calls never overlap.</summary>
 internal interface IRetention

@@ -1,12 +1,13 @@
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Admin;
+namespace KvStore.Core.Node.KeyHistories.Requests;
 
 /// <summary>Drops the recorded changes of a key, and records that. The answer is empty.</summary>
 internal readonly ref struct PurgeHistory(byte[] key) : IRequest<PurgeHistory>
