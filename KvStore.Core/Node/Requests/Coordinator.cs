@@ -1,4 +1,5 @@
 using System.Buffers;
+using KvStore.Core.Node.Backup.Requests;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
@@ -7,7 +8,6 @@ using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Requests.Admin;
-using KvStore.Core.Node.Requests.Backup;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Backup.Requests;
 using KvStore.Core.Node.KeyHistories.Requests;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Backup;

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes in cuts, increments and chains.</summary>
 internal static class BackupBugs
 {
-    private const string Node = "KvStore.Core/Node/Requests/Backup/";
+    private const string Node = "KvStore.Core/Node/Backup/Requests/";
     private const string Writes = "KvStore.Core/Node/Replicas/Writes/";
     private const string Storage = "KvStore.Core/Storage/";
     private const string Ctl = "KvStore.Daemon/Backup/";

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Backup.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;

@@ -1,10 +1,12 @@
+using KvStore.Core.Node.Backup.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Backup;
+namespace KvStore.Core.Node.Backup.Requests;
 
 /// <summary>The steps of a cut that go to the primary: Probe, Latch and Pin.</summary>
 internal sealed class RoutedCut(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, CutRequest cut)

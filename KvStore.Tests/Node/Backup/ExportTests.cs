@@ -8,7 +8,7 @@ using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.Backup;
 
 /// <summary>Clients copy a partition part by part, and get it as of one moment.</summary>
 public sealed class ExportTests

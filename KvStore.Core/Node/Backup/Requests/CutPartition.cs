@@ -1,10 +1,11 @@
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Backup;
+namespace KvStore.Core.Node.Backup.Requests;
 
 /// <summary>Runs one step of a cut. docs/decisions/035-cuts-and-increments.md explains the protocol.</summary>
 internal readonly ref struct CutPartition(ReadOnlySpan<byte> body) : IRequest<CutPartition>

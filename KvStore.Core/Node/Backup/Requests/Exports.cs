@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -6,7 +7,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Backup;
+namespace KvStore.Core.Node.Backup.Requests;
 
 /// <summary>
 /// The exports of partitions that clients read from this node, each as of one moment. A client asks for one part after the other. If it stops asking, its

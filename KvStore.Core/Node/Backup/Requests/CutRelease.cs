@@ -1,11 +1,12 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Backup;
+namespace KvStore.Core.Node.Backup.Requests;
 
 /// <summary>Ends the pause of a cut, and proves that the partition had no write beyond its pinned state.</summary>
 /// <remarks>

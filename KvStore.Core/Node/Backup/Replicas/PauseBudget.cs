@@ -1,4 +1,6 @@
-namespace KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Replicas.Writes;
+
+namespace KvStore.Core.Node.Backup.Replicas;
 
 /// <summary>
 /// Limits how long cuts pause the writes of one partition: one cut at a time, and a tenth of the time in the long run.

@@ -7,7 +7,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Backup;
+namespace KvStore.Core.Node.Backup.Requests;
 
 /// <summary>One pinned state of a partition, which a client reads part by part. One thread at a time.</summary>
 /// <param name="since">Exports only the changes after this entry. Zero exports all records.</param>
