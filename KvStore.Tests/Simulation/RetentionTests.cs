@@ -3,7 +3,6 @@ using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
-using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;

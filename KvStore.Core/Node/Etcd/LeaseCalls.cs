@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
-using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
+using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Feeds;
-using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;

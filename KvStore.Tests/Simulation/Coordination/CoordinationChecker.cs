@@ -1,6 +1,6 @@
 using System.Text;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -2,7 +2,7 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
-using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

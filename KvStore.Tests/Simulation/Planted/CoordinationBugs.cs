@@ -3,7 +3,7 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes with leases, watches, and the operations that read stored values.</summary>
 internal static class CoordinationBugs
 {
-    private const string Timers = "KvStore.Core/Node/Replicas/Leases/LeaseTimers.cs";
+    private const string Timers = "KvStore.Core/Node/Leases/Replicas/LeaseTimers.cs";
     private const string FeedLog = "KvStore.Core/Node/Replicas/Feeds/FeedLog.cs";
     private const string PollReader = "KvStore.Core/Node/Requests/Watch/PollReader.cs";
     private const string PartitionCopy = "KvStore.Protocol/Watching/PartitionCopy.cs";
@@ -37,7 +37,7 @@ internal static class CoordinationBugs
             Story = "A_lease_expires_at_a_primary_that_got_its_last_renewal_in_a_snapshot",
         },
         new("lease-timed-by-timestamp", "wall clocks do not time a lease",
-            new PlantedEdit(Machine + "PlannedLease.cs", "!_isLeaseChanged", "(Planted.WallMs = (long)(entry.Header.Ticks >> 16)) > 0 && !_isLeaseChanged"),
+            new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "!_isLeaseChanged", "(Planted.WallMs = (long)(entry.Header.Ticks >> 16)) > 0 && !_isLeaseChanged"),
             new PlantedEdit(Timers, "shard.Context.NowNs + (lease.TtlMs * 1_000_000)", "(Planted.WallMs + lease.TtlMs) * 1_000_000"),
             new PlantedEdit(Timers, RevokeWhenDue, "foreach (var due in _timers.Values) if (nowNs - sinceNs >= GraceNs && due.RetryAtNs <= nowNs "
                 + "&& due.DueNs <= shard.Context.Clock.WallMs * 1_000_000) Revoke(due, nowNs);"))
@@ -52,7 +52,7 @@ internal static class CoordinationBugs
             Story = "Throttled_writes_cost_no_lock",
         },
         new("revoke-deletes-detached", "a revocation deletes only the keys that are still attached",
-            new PlantedEdit(Machine + "PlannedLease.cs", "listed.Where(IsAttached)", "listed")),
+            new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "listed.Where(IsAttached)", "listed")),
         new("revoke-ignores-its-batch", "a revocation leaves a key that its own batch has detached",
             new PlantedEdit(
                 Machine + "PlannedRecords.cs",

@@ -1,8 +1,8 @@
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests;

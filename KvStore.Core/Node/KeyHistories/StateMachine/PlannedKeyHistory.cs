@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;

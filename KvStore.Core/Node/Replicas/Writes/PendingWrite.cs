@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;

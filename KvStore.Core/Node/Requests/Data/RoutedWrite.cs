@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests.Admin;

@@ -5,7 +5,7 @@ using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.Leases.StateMachine;
 
 /// <summary>A lease as it is stored.</summary>
 /// <param name="Version">The entry that granted it, or renewed it last.</param>

@@ -1,5 +1,7 @@
 using System.Text;
 using KvStore.Core.Io;
+using KvStore.Core.Node.Leases.StateMachine;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
@@ -7,7 +9,7 @@ using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Replicas.Leases;
+namespace KvStore.Core.Node.Leases.Replicas;
 
 /// <summary>Times the leases of one replica, and revokes those that have expired while it leads. Only the shard uses this.</summary>
 /// <remarks>

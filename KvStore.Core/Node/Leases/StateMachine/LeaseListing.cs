@@ -1,7 +1,7 @@
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.Leases.StateMachine;
 
 /// <summary>Describes the leases of a partition for operators.</summary>
 internal static class LeaseListing

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using KvStore.Core.Node.Replicas.Writes;
 
-namespace KvStore.Core.Node.Replicas.Leases;
+namespace KvStore.Core.Node.Leases.Replicas;
 
 /// <summary>
 /// Holds the renewals of one shard until the next quarter of a second, so that they share a sync. Each sync writes at least a page of the WAL, so lone

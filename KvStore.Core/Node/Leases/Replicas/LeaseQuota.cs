@@ -1,4 +1,6 @@
-namespace KvStore.Core.Node.Replicas.Leases;
+using KvStore.Core.Node.Replicas;
+
+namespace KvStore.Core.Node.Leases.Replicas;
 
 /// <summary>
 /// Divides the leases of a partition among tokens. One token alone can reach the limit. Each other token then still gets a
