@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

@@ -1,8 +1,8 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

@@ -1,10 +1,10 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Leases.StateMachine;
-using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;

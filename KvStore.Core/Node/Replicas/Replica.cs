@@ -1,13 +1,13 @@
 using System.Buffers;
 using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
-using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;

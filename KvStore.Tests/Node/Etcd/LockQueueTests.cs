@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Replicas.Feeds;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;

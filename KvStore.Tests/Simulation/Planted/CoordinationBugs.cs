@@ -4,8 +4,8 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class CoordinationBugs
 {
     private const string Timers = "KvStore.Core/Node/Leases/Replicas/LeaseTimers.cs";
-    private const string FeedLog = "KvStore.Core/Node/Replicas/Feeds/FeedLog.cs";
-    private const string PollReader = "KvStore.Core/Node/Requests/Watch/PollReader.cs";
+    private const string FeedLog = "KvStore.Core/Node/Watches/Replicas/FeedLog.cs";
+    private const string PollReader = "KvStore.Core/Node/Watches/Requests/PollReader.cs";
     private const string PartitionCopy = "KvStore.Protocol/Watching/PartitionCopy.cs";
     private const string Machine = "KvStore.Core/Node/StateMachine/";
     private const string RevokeWhenDue = "if (nowNs >= _nextDueNs && nowNs - sinceNs >= GraceNs) RevokeExpired(nowNs);";
@@ -69,7 +69,7 @@ internal static class CoordinationBugs
         },
         new("listing-without-barrier", "a deposed primary begins no listing",
             new PlantedEdit(
-                "KvStore.Core/Node/Requests/Watch/Poll.cs",
+                "KvStore.Core/Node/Watches/Requests/Poll.cs",
                 "if (!_coordinator.ShardOf(partition).TryPostRead(barrier)) OnBarrier(partition, BarrierVerdict.Expired, default);",
                 "OnBarrier(partition, BarrierVerdict.Ready, default);"))
         {

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Watches.Requests;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

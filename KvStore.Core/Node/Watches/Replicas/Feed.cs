@@ -1,7 +1,8 @@
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Replicas.Feeds;
+namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>A poll that waits at a feed.</summary>
 internal interface IHeldPoll

@@ -1,11 +1,12 @@
 using KvStore.Core.Node.Leases.StateMachine;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Replicas.Feeds;
+namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>Passes what the entries of one replica do to the feeds of their keys. Only the shard uses this.</summary>
 /// <remarks>

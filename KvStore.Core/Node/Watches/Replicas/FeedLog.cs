@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
+using KvStore.Core.Node.Replicas;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Replicas.Feeds;
+namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>The recent changes of one <see cref="Feed"/> in one partition. It is complete from an index on. The feed's lock guards it.</summary>
 /// <param name="id">Names this log in positions. No other log has it, so an index of another leader or history is never taken for its own.</param>

@@ -1,13 +1,15 @@
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Requests.Watch;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Watch;
+namespace KvStore.Core.Node.Watches.Requests;
 
 /// <summary>
 /// One poll on the node that answers it. It waits at its feed until there is news. Where its position is not valid, it begins a listing: the leader is

@@ -1,11 +1,12 @@
-using KvStore.Core.Node.Replicas.Feeds;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Watch;
+namespace KvStore.Core.Node.Watches.Requests;
 
 /// <summary>Collects the reply to one poll. It blocks on the disk only for listings.</summary>
 /// <remarks>

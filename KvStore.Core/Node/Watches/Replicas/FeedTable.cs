@@ -1,9 +1,10 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Replicas.Feeds;
+namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>The feeds of a node, and the limits of their memory. Any thread. Its lock comes before that of a feed.</summary>
 /// <param name="firstId">A random number.</param>

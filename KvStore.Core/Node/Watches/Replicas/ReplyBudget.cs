@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Replicas.Feeds;
+namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>Counts the changes in the reply to a poll. The first entry or record always fits, so that a watcher makes progress.</summary>
 internal sealed class ReplyBudget(int maxBytes, bool keysOnly)
