@@ -1,6 +1,6 @@
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;

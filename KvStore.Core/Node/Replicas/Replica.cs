@@ -1,6 +1,6 @@
 using System.Buffers;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
-using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;

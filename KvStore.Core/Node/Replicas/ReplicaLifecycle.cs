@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
-using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;

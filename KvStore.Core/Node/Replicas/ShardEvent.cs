@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Replicas.Writes;

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Cluster.OldCopies;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;

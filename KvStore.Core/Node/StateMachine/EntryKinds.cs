@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Etcd.StateMachine;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 
 namespace KvStore.Core.Node.StateMachine;

@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;

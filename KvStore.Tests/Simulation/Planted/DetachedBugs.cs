@@ -3,11 +3,11 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes in what becomes of writes that are acknowledged, but not in the log that counts.</summary>
 internal static class DetachedBugs
 {
-    private const string ConflictRule = "KvStore.Core/Node/StateMachine/ConflictRule.cs";
-    private const string DetachedRecovery = "KvStore.Core/Node/Replicas/Detached/DetachedRecovery.cs";
-    private const string DetachedList = "KvStore.Core/Node/Replicas/Detached/DetachedList.cs";
-    private const string DetachedWrites = "KvStore.Core/Node/Replicas/Detached/DetachedWrites.cs";
-    private const string Merging = "KvStore.Core/Node/StateMachine/MergeApplier.cs";
+    private const string ConflictRule = "KvStore.Core/Node/FastWrites/StateMachine/ConflictRule.cs";
+    private const string DetachedRecovery = "KvStore.Core/Node/FastWrites/Replicas/DetachedRecovery.cs";
+    private const string DetachedList = "KvStore.Core/Node/FastWrites/Replicas/DetachedList.cs";
+    private const string DetachedWrites = "KvStore.Core/Node/FastWrites/Replicas/DetachedWrites.cs";
+    private const string Merging = "KvStore.Core/Node/FastWrites/StateMachine/MergeApplier.cs";
     private const string Partition = "KvStore.Core/Node/Replicas/Replica.cs";
     private const string Shard = "KvStore.Core/Node/Replicas/Shard.cs";
 

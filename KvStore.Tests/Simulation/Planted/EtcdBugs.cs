@@ -27,7 +27,7 @@ internal static class EtcdBugs
         new("latch-ignores-compaction", "a latch waits for a compaction that is in the log",
             new PlantedEdit(Latches, "header.IsSystem || Conflicts(payload, latch)", "Conflicts(payload, latch)")),
         new("latch-survives-merge", "a merge voids the granted latches",
-            new PlantedEdit("KvStore.Core/Node/Replicas/Detached/MergeReceiver.cs", "_replica.Latches.OnMerge();", ""))
+            new PlantedEdit("KvStore.Core/Node/FastWrites/Replicas/MergeReceiver.cs", "_replica.Latches.OnMerge();", ""))
         {
             Story = "A_call_begins_again_if_a_merge_enters_the_log",
         },
@@ -51,7 +51,7 @@ internal static class EtcdBugs
         new("lease-end-without-row", "the end of a lease has a row",
             new PlantedEdit(History + "PlannedEtcdHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
         new("merge-without-row", "a merge has a row",
-            new PlantedEdit("KvStore.Core/Node/StateMachine/MergeApplier.cs", "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
+            new PlantedEdit("KvStore.Core/Node/FastWrites/StateMachine/MergeApplier.cs", "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
         new("page-skips-revision", "a page that has waited in vain covers no revision",
             new PlantedEdit("KvStore.Core/Node/Requests/Etcd/ReadHistory.cs", "read.Send(empty);", "read.Send(empty with { Next = empty.Next + 1 });")),
     ];

@@ -1,5 +1,5 @@
 using KvStore.Core.Node.Etcd.StateMachine;
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;

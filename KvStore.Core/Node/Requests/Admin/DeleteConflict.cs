@@ -1,8 +1,8 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,6 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

@@ -1,3 +1,5 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;
@@ -5,7 +7,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// <para>

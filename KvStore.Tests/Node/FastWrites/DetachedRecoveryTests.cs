@@ -6,7 +6,7 @@ using KvStore.Core.Storage.Wal;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>Which fast writes only an abandoned log may have.</summary>
 public sealed class DetachedRecoveryTests

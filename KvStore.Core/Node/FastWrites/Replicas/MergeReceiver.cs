@@ -1,9 +1,10 @@
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>Logs detached writes that a node sends to the leader here.</summary>
 internal sealed class MergeReceiver

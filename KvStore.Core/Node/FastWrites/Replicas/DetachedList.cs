@@ -1,6 +1,6 @@
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// The detached writes of one partition on this node, in the order of their times. The list belongs to the node: it outlives a replica that is removed,

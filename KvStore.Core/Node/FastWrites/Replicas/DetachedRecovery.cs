@@ -2,7 +2,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/>

@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>Keeps the writes that lost a conflict, as system records of their partition.</summary>
 internal static class ConflictJournal

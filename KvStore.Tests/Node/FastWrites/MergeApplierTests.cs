@@ -8,7 +8,7 @@ using KvStore.Tests.Storage;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>What a Merge entry does to records, marks and journal.</summary>
 public sealed class MergeApplierTests

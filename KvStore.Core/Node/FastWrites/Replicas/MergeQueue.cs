@@ -1,13 +1,14 @@
 using System.Buffers.Binary;
 using System.Text;
 using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Brings the detached writes of one partition from this node to its leader, which merges them into the log. The queue belongs to the partition's shard,

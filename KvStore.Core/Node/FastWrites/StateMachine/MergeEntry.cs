@@ -1,7 +1,8 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>A detached write that enters the log late: a <see cref="MergeHead"/>, then operations. <see cref="MergeApplier"/> resolves its conflicts.</summary>
 internal sealed class MergeEntry : EntryHandler

@@ -1,11 +1,11 @@
-using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>Which write keeps a key when a detached write is merged: the version decides first, then the timestamp.</summary>
 public sealed class ConflictRuleTests

@@ -5,7 +5,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Tells a node without a replica which of its detached writes are merged. Only applied entries count, because others may still be truncated. A replica needs

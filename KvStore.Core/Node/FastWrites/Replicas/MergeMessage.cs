@@ -3,7 +3,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Detached writes on their way to the leader: u16 partition, then of each write u32 length and the Merge entry that the leader is to log. The leader

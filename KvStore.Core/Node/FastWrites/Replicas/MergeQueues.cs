@@ -1,6 +1,7 @@
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// The detached writes of one shard, by partition. Usually there are none, unless a leader was lost. They outlive the partition's replica on this node.

@@ -2,7 +2,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// The first detached writes of a list, as many as one message takes. The owner of the list takes them from it, and a thread that may wait for the disk reads

@@ -1,10 +1,11 @@
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>The records that a merge depends on, as of the previous entry: the merge mark of its node, and the records of its keys.</summary>
 internal sealed class MergeRecords : EntryRecords

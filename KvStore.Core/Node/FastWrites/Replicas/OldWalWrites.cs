@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;

@@ -1,8 +1,10 @@
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.Replicas.Writes;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Finds out whether the key of a fast delete exists, because the answer reports that. If memory is not enough, another thread reads the tables, and then the

@@ -1,8 +1,9 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>
 /// Resolves a conflict between a detached write and the record of its key, first by version, then by timestamp. A write that went through a leader beats a

@@ -1,10 +1,12 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.StateMachine;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>Finds the detached writes of a partition that local reads should show: those that would win if they were merged now.</summary>
 /// <remarks>The reading thread and the shard alternate, a few MiB at a time, because the list may be as large as its memory limit.</remarks>

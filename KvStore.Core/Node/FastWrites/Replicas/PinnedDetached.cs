@@ -1,8 +1,9 @@
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// Rewrites detached writes that wait long for a leader at the end of the WAL (<see cref="RewritePace"/>). It reads them from the WAL, a few MiB at a time.

@@ -1,9 +1,10 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>A fast write that this node has acknowledged, and that is not in the partition's Raft log. Its operations are in the WAL.</summary>
 /// <param name="time">Identifies the write, together with the node.</param>

@@ -1,10 +1,10 @@
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>The writes that a node keeps until they are merged.</summary>
 public sealed class DetachedListTests
