@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Daemon.Config;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;

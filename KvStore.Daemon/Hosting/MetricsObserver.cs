@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;

@@ -14,6 +14,8 @@ using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Tracing.Requests;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;

@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;

@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Client;

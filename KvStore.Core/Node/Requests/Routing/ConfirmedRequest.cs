@@ -1,7 +1,6 @@
 using System.Buffers;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
-using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;

@@ -1,9 +1,10 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Runtime;
+namespace KvStore.Core.Node.Tracing.Runtime;
 
 /// <summary>A client's request that has ended, for the slow-request log and for traces. It has nothing of keys or values.</summary>
 /// <param name="IsMajority">Whether it is a strong write or a quorum read.</param>

@@ -1,4 +1,4 @@
-namespace KvStore.Core.Node.Requests;
+namespace KvStore.Core.Node.Tracing.Requests;
 
 /// <summary>Limits how many requests a node traces, because each takes a request to each replica. Any thread.</summary>
 internal sealed class TraceQuotas

@@ -1,11 +1,13 @@
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests;
+namespace KvStore.Core.Node.Tracing.Requests;
 
 /// <summary>
 /// Gathers the steps of a request that was slow, or that its client traces. It logs a slow one, and gives both kinds to an observer that exports traces.

@@ -1,8 +1,8 @@
-using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Tracing.Requests;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Node;
+namespace KvStore.Tests.Node.Tracing;
 
 internal sealed class TraceQuotasTests
 {
