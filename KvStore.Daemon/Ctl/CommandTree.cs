@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup;
 using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
@@ -9,7 +10,6 @@ using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Commands.History;
 using KvStore.Daemon.Ctl.Commands.Operations;
 using KvStore.Daemon.Ctl.Commands.Services;
-using KvStore.Daemon.Ctl.Commands.Snapshots;
 using KvStore.Daemon.Ctl.Commands.Tokens;
 using KvStore.Daemon.Ctl.Commands.Tool;
 using KvStore.Daemon.Ctl.Commands.Watching;

@@ -5,7 +5,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Legacy;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Membership.Lifecycle;

@@ -6,11 +6,6 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Doctor;
 
-/// <summary>A risk that `kvctl doctor` reports. It need not have caused a failure yet.</summary>
-/// <param name="What">A sentence without the full stop.</param>
-/// <param name="Advice">What to do, as sentences.</param>
-internal sealed record DoctorFinding(string What, string Advice);
-
 /// <summary>
 /// Finds risks to a cluster, and to this host as a place to run a node. Failures that have already happened are reported by <see cref="ClusterHealth"/>, and
 /// are not repeated.

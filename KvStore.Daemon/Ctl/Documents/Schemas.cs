@@ -1,3 +1,4 @@
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;

@@ -29,7 +29,7 @@ internal static class HistoryBugs
             "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Queries/HistoryPoint.cs",
             "change.EarliestMs <= LatestMs", "false"),
         Undo(
-            "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Snapshots/PrefixRestore.cs",
+            "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Backup/Restoring/PrefixRestore.cs",
             "plan.ConditionOf(put.Key.Span)",
             "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null"),
         Undo(

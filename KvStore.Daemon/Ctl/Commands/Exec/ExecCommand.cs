@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Services;

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;

@@ -2,7 +2,7 @@ using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Saving;
 
 /// <summary>
 /// Dates a restore point by this host's clock, or by the cluster's if they differ. With a wrong date, --at would choose

@@ -1,7 +1,9 @@
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
@@ -9,7 +11,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>Writes a whole snapshot into a cluster of any size, and reads it back. No record or token that exists is changed.</summary>
 internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, CtlContext context)

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
@@ -11,7 +11,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Saving;
 
 /// <summary>Whether a snapshot must be of one moment.</summary>
 internal enum CutPolicy

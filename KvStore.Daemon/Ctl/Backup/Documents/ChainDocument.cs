@@ -3,7 +3,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Ctl.Backup.Documents;
 
 /// <summary>A snapshot with its increments, as far as the ends of the files tell.</summary>
 /// <param name="TimesMs">The times of the restore points before the first problem.</param>

@@ -1,10 +1,11 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot list DIR`: lists the chains of a directory. It contacts no node.</summary>
 internal sealed class SnapshotListCommand : CtlCommand

@@ -1,9 +1,9 @@
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Saving;
 
 /// <summary>Adds a snapshot or an increment to a directory.</summary>
 internal sealed class DirectorySave(string directory, SnapshotSave save, CtlContext context)

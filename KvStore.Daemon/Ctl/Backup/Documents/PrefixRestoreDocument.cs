@@ -1,7 +1,8 @@
+using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Ctl.Backup.Documents;
 
 /// <summary>What the restore of a prefix did, or would do.</summary>
 internal sealed record PrefixRestoreDocument(byte[] Prefix, long Saved, PlanDocument Plan, SnapshotEnd Source)

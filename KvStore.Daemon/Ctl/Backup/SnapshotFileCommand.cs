@@ -1,11 +1,13 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Backup.Restoring;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot info FILE` and `snapshot verify FILE`: describes a snapshot file. Neither contacts a node.</summary>
 internal sealed class SnapshotFileCommand : CtlCommand

@@ -1,9 +1,11 @@
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Backup.Saving;
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>Chooses a restore point in a directory. It never falls back to an older one than was asked for.</summary>
 /// <param name="at">The value of --at, or null.</param>

@@ -4,7 +4,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Saving;
 
 /// <summary>Exports all partitions as of one moment. It sends the requests of each <see cref="CutAttempt"/>.</summary>
 internal sealed class ClusterCut(

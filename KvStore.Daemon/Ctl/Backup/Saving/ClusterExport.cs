@@ -1,8 +1,9 @@
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Saving;
 
 /// <summary>Takes some records of a partition. Any thread, and several at a time.</summary>
 /// <param name="attempt">A greater one replaces everything that came before of this partition.</param>

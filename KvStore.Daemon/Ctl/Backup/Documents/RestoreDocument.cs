@@ -1,7 +1,8 @@
+using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Ctl.Backup.Documents;
 
 /// <summary>What a restore did.</summary>
 /// <param name="Written">The number of records written.</param>

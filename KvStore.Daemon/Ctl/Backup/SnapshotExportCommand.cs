@@ -1,9 +1,10 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Restoring;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot export FILE [PREFIX]`: prints the records of a snapshot as `export` does. It contacts no node.</summary>
 internal sealed class SnapshotExportCommand : CtlCommand

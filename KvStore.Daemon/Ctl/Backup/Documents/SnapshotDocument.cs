@@ -3,7 +3,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Ctl.Backup.Documents;
 
 /// <summary>A snapshot file: written, looked at or verified.</summary>
 internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens = null)

@@ -1,6 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Saving;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Ctl.Snapshots;
@@ -9,7 +11,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot save PATH`: copies all records of the cluster into a file, while the cluster keeps running.</summary>
 internal sealed class SnapshotSaveCommand : CtlCommand

@@ -1,13 +1,13 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Snapshots;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Ctl.Commands;
+namespace KvStore.Tests.Daemon.Ctl.Backup;
 
 /// <summary>Snapshots on standard input and output.</summary>
 internal sealed class SnapshotPipeTests

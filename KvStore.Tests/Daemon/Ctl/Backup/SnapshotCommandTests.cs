@@ -8,7 +8,7 @@ using KvStore.Tests.Protocol.Snapshots;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Ctl.Commands;
+namespace KvStore.Tests.Daemon.Ctl.Backup;
 
 [TestFixture]
 internal sealed class SnapshotCommandTests

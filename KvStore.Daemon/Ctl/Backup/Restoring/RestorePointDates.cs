@@ -1,7 +1,8 @@
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>
 /// Compares the dates of restore points with their order in the logs. If these disagree, a clock was wrong, and

@@ -2,13 +2,15 @@ using System.CommandLine;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>The files of a restore point.</summary>
 /// <param name="Broken">Makes the error for a bad file of a chain. Null for a single file or a pipe.</param>

@@ -1,11 +1,13 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Restoring;
+using KvStore.Daemon.Ctl.Backup.Saving;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot restore FILE`: writes the records of a snapshot into a cluster, all of them or those with a prefix.</summary>
 internal sealed class SnapshotRestoreCommand : CtlCommand

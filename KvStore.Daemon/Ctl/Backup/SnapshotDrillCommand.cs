@@ -1,7 +1,9 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Backup.Restoring;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot drill FILE`: proves that a snapshot can be restored. It contacts no node but those that it starts.</summary>
 internal sealed class SnapshotDrillCommand : CtlCommand

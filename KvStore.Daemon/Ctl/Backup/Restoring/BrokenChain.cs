@@ -1,9 +1,10 @@
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>The error for a restore point of which a file is missing, corrupt or incomplete.</summary>
 internal static class BrokenChain

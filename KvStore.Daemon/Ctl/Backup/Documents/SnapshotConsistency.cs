@@ -1,7 +1,7 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Ctl.Backup.Documents;
 
 /// <summary>Says whether a restore point is of one moment, in all documents about it.</summary>
 internal static class SnapshotConsistency

@@ -9,7 +9,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>
 /// Three kvd processes on loopback, with a random secret and a private directory. `kvd dev` would not do, because every user of the host can read its data.
