@@ -2,18 +2,18 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup;
+using KvStore.Daemon.Ctl.Cluster;
+using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
 using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Commands.History;
-using KvStore.Daemon.Ctl.Commands.Operations;
 using KvStore.Daemon.Ctl.Commands.Services;
-using KvStore.Daemon.Ctl.Commands.Tokens;
 using KvStore.Daemon.Ctl.Commands.Tool;
 using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Ctl.Tokens;
 
 namespace KvStore.Daemon.Ctl;
 

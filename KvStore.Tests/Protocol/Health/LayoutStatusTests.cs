@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;

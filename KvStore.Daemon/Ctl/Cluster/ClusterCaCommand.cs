@@ -1,0 +1,36 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Cluster;
+
+/// <summary>`cluster ca`: prints the certificate with which HTTP clients verify the nodes.</summary>
+internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "kvctl cluster ca")
+{
+    public override string Details =>
+        "The certificate verifies all nodes, and never expires. Its signature may differ between two calls; its key does not. Any token may ask for it. "
+        + "During 'kvctl cluster rotate-key' there are two: the nodes use the old one until --finish. "
+        + "Give the file to each client program. Never add it to a system's trust store, because every node can sign any name with it.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        await using var client = await context.ConnectAsync();
+        var pem = await AskAsync(client, context.Interrupted);
+        context.Print(AuthorityDocument.Json(pem), pem);
+        return ExitCode.Done;
+    }
+
+    private static async Task<string> AskAsync(KvClient client, CancellationToken interrupted)
+    {
+        try
+        {
+            return await client.Admin.CaCertificatesAsync(cancellation: interrupted);
+        }
+        catch (KvException e) when (e.Code == KvError.InvalidRequest)
+        {
+            throw new KvException(e.Code, "this node runs an older release, which has no HTTP API") { Advice = "upgrade it, or ask another node" };
+        }
+    }
+}

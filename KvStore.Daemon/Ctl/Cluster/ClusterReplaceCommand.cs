@@ -1,0 +1,14 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+
+namespace KvStore.Daemon.Ctl.Cluster;
+
+/// <summary>`cluster replace`: prints an invitation for the node that takes over a member's replicas.</summary>
+internal sealed class ClusterReplaceCommand : InvitationCommand
+{
+    private readonly Argument<string> _node = Parameters.Name("NODE", "name of the member to replace");
+
+    public ClusterReplaceCommand() : base("replace", "print an invitation for a replacement node", "sudo kvctl cluster replace host3") => Arguments.Add(_node);
+
+    protected override string ReplacedBy(ParseResult parse) => parse.GetRequiredValue(_node);
+}

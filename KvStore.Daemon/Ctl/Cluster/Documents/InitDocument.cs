@@ -1,0 +1,55 @@
+using System.Globalization;
+using KvStore.Daemon.Ctl.Cluster.Legacy;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Cluster.Documents;
+
+/// <summary>The progress of a bootstrap or a join.</summary>
+internal static class InitDocument
+{
+    public const string Schema = "kvd.init/1";
+
+    public static DocumentWriter Json(InitReply reply) => new DocumentWriter(Schema, ok: true)
+        .Text("state", reply.IsMember ? "member" : "waiting")
+        .Number("size", reply.Size)
+        .Optional("invitation", reply.Invitation)
+        .List("nodes", reply.Nodes, (item, node) => item.Wide("id", node.Node == 0 ? null : node.Node).Text("name", node.Name).Text("address", node.Address))
+        .Wide("operation", reply.Operation?.Id);
+
+    public static string Text(InitReply reply)
+    {
+        var nodes = string.Join(", ", reply.Nodes.Select(node => $"{node.Name} {node.Address}"));
+        if (reply.IsMember && reply.Invitation.Length > 0) return $"On the new host, {HowToJoin(reply)}";
+        if (reply.IsMember) return $"The cluster has {reply.Size} nodes: {nodes}\n{(reply.Operation is { } operation ? ChangeDocument.Begun(operation) : "")}";
+        var missing = reply.Size - reply.Nodes.Count;
+        var others = missing == 1 ? "one more node" : $"{missing} more nodes";
+        if (reply.Invitation.Length == 0) return $"Joined so far: {nodes}. The cluster is waiting for {others}.\n";
+        var isLocal = reply.Nodes.Any(node => HostPort.TryParse(node.Address, out var address) && address.IsLoopback);
+        var text = $"The cluster is waiting for {others}. On each, {HowToJoin(reply)}";
+        if (!isLocal) return text;
+        return text + HumanText.Wrap("Only nodes on this host can join, because this node has a loopback address. "
+            + "To change that, set network.listen, restart kvd, and repeat this command.");
+    }
+
+    private static string HowToJoin(InitReply reply) =>
+        $"run 'sudo kvctl cluster join' within 24 hours, and paste this invitation:\n\n  {reply.Invitation}\n\n";
+
+    public static string JsonSchema() => Shape.Document(
+        Schema, ok: true, "The progress of a bootstrap or a join.",
+        [
+            new(
+                "state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]),
+                "whether the cluster is bootstrapped; the last two values occur only with --nodes"),
+            new("size", Shape.Integer, "initial or current number of nodes"),
+            new("invitation", Shape.Text.OrNull(), "the invitation for 'cluster join' on other hosts; set by a bootstrapping node, or by a member on request"),
+            new("nodes", Shape.List(Shape.Object(
+                new Field("id", Shape.Wide.OrNull(), "node ID; null until the cluster is bootstrapped"),
+                new Field("name", Shape.Text, "node name"),
+                new Field("address", Shape.Text, "advertised host:port"))), "the nodes that have joined"),
+            new("operation", Shape.Wide.OrNull(), "ID of the operation that moves data to a node that joined later, for 'kvctl op'"),
+        ],
+        [new("changed", Shape.Flag, "only from 'cluster init --if-absent': false if the node was a member already"), .. InitWithNodes.Fields]);
+}

@@ -1,0 +1,37 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Ctl.Cluster;
+
+/// <summary>`node safe-to-stop` and `node safe-to-wipe`: checks whether quorum survives without some nodes, and whether other nodes have their data.</summary>
+internal sealed class NodeSafetyCommand : CtlCommand
+{
+    private readonly Argument<string[]> _nodes = Parameters.Operands("NODE", "names of the nodes");
+    private readonly Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> _check;
+
+    private NodeSafetyCommand(string name, string description, Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> check)
+        : base(name, description, $"kvctl node {name} n3")
+    {
+        _check = check;
+        Arguments.Add(_nodes);
+    }
+
+    public static NodeSafetyCommand Stop() => new("safe-to-stop", "check whether quorum survives stopping the nodes", StopSafety.ByHand);
+
+    public static NodeSafetyCommand Wipe() => new("safe-to-wipe", "check whether the nodes' data is safe to delete", StopSafety.WithoutData);
+
+    public override string Details => "Exits with status 0 if it is safe, and with 5 if it is not.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        await using var client = await context.ConnectAsync();
+        var cluster = await ClusterSurvey.AskAsync(client, context);
+        var safety = _check(cluster, [.. parse.GetRequiredValue(_nodes).Select(name => ClusterSurvey.Find(cluster.Topology, name).Node)]);
+        context.Print(StopDocument.Json(safety), StopDocument.Text(safety));
+        return safety.IsSafe ? ExitCode.Done : ExitCode.Refused;
+    }
+}

@@ -1,0 +1,26 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Ctl.Cluster.Operations;
+
+/// <summary>`op show`: one operation, and what it waits for.</summary>
+internal sealed class OpShowCommand : CtlCommand
+{
+    private readonly Argument<ulong> _id = OpWaitCommand.Id();
+
+    public OpShowCommand() : base("show", "show an operation's progress and what blocks it", "kvctl op show 12") => Arguments.Add(_id);
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        await using var client = await context.ConnectAsync();
+        var cluster = await ClusterSurvey.AskAsync(client, context);
+        var id = parse.GetValue(_id);
+        var operation = OperationWait.Find(cluster.Topology, id) ?? throw OperationWait.NotBegun(id);
+        var progress = OperationProgress.Of(operation, cluster);
+        context.Print(OperationDocument.Json(progress), OperationDocument.Text(progress));
+        return ExitCode.Done;
+    }
+}

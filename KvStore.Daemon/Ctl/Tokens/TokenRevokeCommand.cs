@@ -1,0 +1,53 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Tokens;
+
+/// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
+internal sealed class TokenRevokeCommand : OrderCommand
+{
+    private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
+
+    public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")
+    {
+        Arguments.Add(_name);
+        Options.Add(_ifPresent);
+    }
+
+    public override bool IsForOwnNode(ParseResult parse) => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var name = parse.GetRequiredValue(_name);
+        await using var client = await context.ConnectAsync();
+        ChangeReply reply;
+        try
+        {
+            reply = await client.Admin.ChangeAsync(new ChangeRequest.Revoke(name), cancellation: context.Interrupted);
+        }
+        catch (KvException missing) when (missing.Code == KvError.NotFound && parse.GetValue(_ifPresent))
+        {
+            reply = new ChangeReply { Version = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Version };
+            context.Print(ChangeDocument.Json(reply, isPlan: false).Flag("changed", false), "There is no such token, so nothing has changed.\n");
+            return ExitCode.Done;
+        }
+
+        await TokenSurvey.SpreadAsync(client, known => known.Tokens.All(token => token.Name != name), context.Interrupted);
+        var silent = (await TokenSurvey.AskAsync(client, context.Interrupted)).Silent;
+        if (silent.Count > 0)
+        {
+            context.Say($"{Spoken.And(silent)} may not know of the revocation yet. Until then, "
+                + $"{(silent.Count == 1 ? "it serves" : "they serve")} this client, and what it writes there is merged later.");
+        }
+
+        context.Print(ChangeDocument.Json(reply, isPlan: false).Flag("changed", true), $"{name} is revoked. Its connections close within a second.\n");
+        return ExitCode.Done;
+    }
+}
