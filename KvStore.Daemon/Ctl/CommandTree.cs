@@ -5,13 +5,13 @@ using KvStore.Daemon.Ctl.Backup;
 using KvStore.Daemon.Ctl.Cluster;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
 using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Commands.History;
 using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Tool;
 using KvStore.Daemon.Ctl.Commands.Watching;
+using KvStore.Daemon.Ctl.Data;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Tokens;
 

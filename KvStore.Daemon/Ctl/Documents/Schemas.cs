@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Reporting;
 

@@ -1,6 +1,6 @@
 using CsCheck;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Data.Documents;
 using NUnit.Framework;
 using Shouldly;
 

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Input;

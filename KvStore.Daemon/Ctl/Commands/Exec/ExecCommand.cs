@@ -3,7 +3,6 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Documents;

@@ -3,6 +3,7 @@ using System.Text.Json;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;

@@ -1,0 +1,44 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Data.Documents;
+using KvStore.Daemon.Ctl.Data.Queries;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`conflicts list`: lists the discarded writes, the oldest of each partition first.</summary>
+internal sealed class ConflictsListCommand : CtlCommand
+{
+    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "list only the conflicts of this key");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+
+    public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list")
+    {
+        Options.Add(_key);
+        Options.Add(_keyBase64);
+    }
+
+    public override string Details =>
+        "A node that is cut off from a partition's primary still accepts fast writes, and merges them later. If another write to the same key wins, "
+        + "the discarded write is kept here for 30 days.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = parse.GetValue(_key) is { } word ? ValueSource.Key(word, parse.GetValue(_keyBase64)) : null;
+        try
+        {
+            await using var client = await context.ConnectToAllAsync();
+            var names = new NodeNames(client.KnownTopology!);
+            var found = await ConflictListing.ListAsync(client, key, context.Interrupted);
+            if (!context.Settings.Json) context.Print(ConflictDocument.Table(found, names));
+            else foreach (var kept in found) context.Print(ConflictDocument.Json(kept, names));
+            return ExitCode.Done;
+        }
+        catch (KvException e)
+        {
+            return context.Fail(CtlError.Of(e), key);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Input;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. A missing key is not an error.</summary>
+internal sealed class DeleteCommand : CtlCommand
+{
+    private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal if PREFIX ends within a name");
+    private readonly WriteModeOptions _mode = new();
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY and PREFIX are base64-encoded");
+
+    public DeleteCommand() : base("delete", "delete keys; a missing key is not an error", "kvctl delete user/42 user/43")
+    {
+        Arguments.Add(_keys);
+        Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
+        foreach (var option in (Option[])[_prefix, _yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]) Options.Add(option);
+        Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_mode.IfPresent, _mode.IfVersion);
+        foreach (var option in forKeys) Exclusive(_prefix, option);
+    }
+
+    public override bool KnowsTrace => true;
+
+    public override bool WritesArguments => true;
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        context = _mode.OutputOf(parse, context);
+        var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        if (parse.GetValue(_prefix) is { } prefix)
+        {
+            if (keys.Length > 0) throw new UsageException("KEY and --prefix cannot be used together");
+            if (context.Settings.Trace) throw new UsageException("--trace and --prefix cannot be used together");
+            var bytes = ValueSource.Text(prefix, parse.GetValue(_keyBase64));
+            if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
+            var mode = _mode.Mode(parse, context.Settings.Write, conditional: false);
+            return PrefixDeletion.RunAsync(bytes, mode, asks: !parse.GetValue(_yes), context.ToTheEnd());
+        }
+
+        if (parse.GetValue(_yes)) throw new UsageException("--yes needs --prefix");
+        if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
+        var condition = _mode.Condition(parse);
+        if (condition is { Kind: not ConditionKind.IfPresent } && keys.Length > 1) throw new UsageException("--if-version works with one key only");
+        if (!_mode.IdOf(parse).IsNone && keys.Length > 1) throw new UsageException("--request-id works with one key only: each delete needs its own");
+        var options = new WriteOptions(
+            _mode.Mode(parse, context.Settings.Write, condition is not null), Condition: condition ?? WriteCondition.None, RequestId: _mode.IdOf(parse))
+        {
+            ReturnsPrevious = parse.GetValue(_mode.PrintOld),
+        };
+        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, _mode.Held(parse, context, keys)).RunAsync(keys, default);
+    }
+}

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using System.Text;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Data.Documents;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`export [PREFIX]`: records as JSON lines or an environment file, in key order.</summary>
+internal sealed class ExportCommand : CtlCommand
+{
+    private const uint PageBytes = 4 << 20;
+
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "export only keys with this prefix");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly Option<bool> _local =
+        Parameters.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
+
+    private readonly Option<string> _format = Parameters.Word(
+        "--format", "kvd|env", "kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX", "kvd or env",
+        (string word, out string format) => (format = word) is "kvd" or "env", otherwise: "kvd");
+
+    private readonly Option<bool> _mapNames = VariableNames.MapOption();
+
+    public ExportCommand() : base("export", "export records as JSON lines or an env file", "kvctl export user/")
+    {
+        Arguments.Add(_prefix);
+        _format.CompletionSources.Clear();
+        _format.CompletionSources.Add("kvd", "env");
+        Options.Add(_format);
+        Options.Add(_mapNames);
+        Options.Add(_keyBase64);
+        Options.Add(_local);
+    }
+
+    public override string Details => "Records with a lease, such as locks and registrations, are left out, because an import would make them permanent.";
+
+    public override bool NeedsThroughput => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var isEnv = parse.GetValue(_format) == "env";
+        if (isEnv && context.Settings.Json) throw new UsageException("--format env and --json cannot be used together");
+        if (!isEnv && parse.GetValue(_mapNames)) throw new UsageException("--map-names needs --format env");
+        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
+        await using var client = await context.ConnectToAllAsync();
+        if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
+
+        // An environment file is printed only when it is complete, because a part of one looks like a whole.
+        var file = isEnv ? new EnvironmentDocument(new VariableNames(prefix, parse.GetValue(_mapNames))) : null;
+        var (achieved, leased) = await ScanAsync(client, request, context, record =>
+        {
+            if (file is null) context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
+            else file.Add(record);
+        });
+        var text = file?.Text();
+        if (text is not null) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
+        if (file is { Unportable: [_, ..] names })
+        {
+            context.Say($"kvctl: dotenv libraries may misread {EscapedText.Shortened(string.Join(", ", names))}, "
+                + "unlike sh and systemd. 'kvctl exec' passes any value exactly");
+        }
+
+        if (text is "" && leased == 0) context.Say($"kvctl: no key begins with '{KeyText.Display(prefix)}', so the output is empty");
+        if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
+        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
+        return ExitCode.Done;
+    }
+
+    /// <summary>Hands each record without a lease to <paramref name="take"/>. The next page is prefetched meanwhile.</summary>
+    /// <returns>The weakest consistency of any page, and the number of records that were left out.</returns>
+    private static async Task<(ReadConsistency Achieved, long Leased)> ScanAsync(
+        KvClient client, ScanRequest request, CtlContext context, Action<ScanRecord> take)
+    {
+        var achieved = request.Consistency;
+        var (bytes, leased) = (0L, 0L);
+        // On a terminal, the printed records already show the progress.
+        using var progress = context.Streams.OutIsTerminal || context.Settings.Json
+            ? null
+            : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
+        await foreach (var page in context.ScanAsync(client, request, prefetches: true))
+        {
+            if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
+            foreach (var record in page.Records)
+            {
+                if (record.Lease != 0) leased++;
+                else take(record);
+                Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
+            }
+        }
+
+        return (achieved, leased);
+    }
+}

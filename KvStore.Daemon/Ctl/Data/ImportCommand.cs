@@ -1,0 +1,201 @@
+using System.CommandLine;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Commands.Exec;
+using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
+internal sealed class ImportCommand : CtlCommand
+{
+    private readonly Argument<string> _source = Parameters.Operand(
+        "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
+    private readonly WriteModeOptions _mode = new();
+    private readonly PlanOptions _plan = new();
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
+    private readonly Option<bool> _allowEmpty =
+        Parameters.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
+    private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "prepend this to every key");
+
+    private readonly Option<ImportFormat?> _format = Parameters.Word<ImportFormat?>(
+        "--format", "FORMAT",
+        "kvd, etcd or consul for JSON (default: detected from the fields); "
+        + "env or dotenv for NAME=VALUE lines by the rules of systemd or of the dotenv libraries",
+        "kvd, etcd, consul, env or dotenv",
+        (string word, out ImportFormat? format) =>
+        {
+            format = Enum.GetValues<ImportFormat>().Cast<ImportFormat?>().FirstOrDefault(known => ImportRecords.NameOf(known!.Value) == word);
+            return format is not null;
+        },
+        otherwise: null);
+
+    public ImportCommand() : base("import", "import records from kvd, etcd, Consul or an env file", "kvctl import users.jsonl")
+    {
+        Arguments.Add(_source);
+        _format.CompletionSources.Clear();
+        _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
+        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff])
+            Options.Add(option);
+        Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_plan.Plan, _offset);
+    }
+
+    public override bool NeedsThroughput => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var path = SnapshotPath.Of(parse.GetRequiredValue(_source));
+        var ifAbsent = parse.GetValue(_ifAbsent);
+        var mode = _mode.Mode(parse, context.Settings.Write, ifAbsent);
+        var (format, prefix) = (parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""));
+        var isEnv = format is ImportFormat.Env or ImportFormat.Dotenv;
+        if (isEnv && parse.GetValue(_offset) is not null)
+            throw new UsageException("--offset does not work with --format env or dotenv: import the whole file again");
+        _plan.RequirePlanForDiff(parse);
+        KeyPrefix.RefuseWildcard(prefix);
+        if (path != "-" && Directory.Exists(path)) throw new UsageException($"cannot read '{path}': it is a directory. 'kvctl sync' stores its files");
+        context = _mode.OutputOf(parse, context);
+        await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
+        if (parse.GetValue(_plan.Plan))
+            return await new ImportPlan(format, prefix, ifAbsent, parse.GetValue(_allowEmpty), context).RunAsync(input, _plan.DetailOf(parse, context));
+        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, replaces: !ifAbsent, context);
+        BulkWriter? writer = null;
+        try
+        {
+            await using var client = await context.ConnectToAllAsync();
+            var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
+            writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
+            {
+                History = ifAbsent ? HistoryCost.None : await HistoryCost.AskAsync(client, prefix, context.Interrupted),
+            };
+            await using (writer)
+            {
+                return isEnv
+                    ? await ImportVariablesAsync(input, prefix, format == ImportFormat.Dotenv, writer, context)
+                    : await ImportAsync(input, records, parse, writer, context);
+            }
+        }
+        catch (KvException e)
+        {
+            return context.Fail(CtlError.Of(e, isHalfDone: writer is { HasWritten: true }));
+        }
+    }
+
+    private static async Task ConfirmAsync(byte[]? prefix, bool replaces, CtlContext context)
+    {
+        var doubt = prefix is [] ? "--prefix is empty, so the keys stay as in the input. If you mean that, leave it out" : KeyPrefix.GapOf(prefix);
+        await Confirmation.WarnAsync(context, doubt, asks: true);
+        if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
+            context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
+        if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
+    }
+
+    private static string AdviceFor(ImportFormat? format) => format switch
+    {
+        ImportFormat.Etcd => "the input must be the output of 'etcdctl get -w json'",
+        ImportFormat.Consul => "the input must be the output of 'consul kv export'",
+        _ => "",
+    };
+
+    private static async Task<int> ImportVariablesAsync(
+        Stream input, byte[] prefix, bool isDotenv, BulkWriter writer, CtlContext context)
+    {
+        try
+        {
+            var dialect = isDotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
+            var puts = await EnvironmentRecords.LoadAsync(
+                input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
+            if (puts.Count == 0) context.Say("kvctl: the input has no variables");
+            if (CommandEnvironment.RefusalOfReserved(puts.Keys) is { } reserved)
+                context.Say($"kvctl: {reserved.Message}. For 'kvctl exec', {reserved.Advice}");
+            foreach (var put in puts.Values) await writer.AddAsync(put, position: 0);
+        }
+        catch (FormatException e)
+        {
+            return context.Fail(new RequestError(KvError.BadFile, e.Message, Outcome.None) { Advice = "nothing was written" });
+        }
+
+        await writer.CompleteAsync();
+        var result = new ImportDocument(writer.Written, writer.Kept);
+        context.Print(result.Json(), result.Text());
+        return ExitCode.Done;
+    }
+
+    /// <summary>Writes all records from an offset on.</summary>
+    /// <param name="valueless">Null if records without values need not be held back.</param>
+    private static async Task CopyAsync(
+        JsonRecordReader reader, long offset, ImportRecords records, ValuelessRecords? valueless, BulkWriter writer,
+        CancellationToken interrupted)
+    {
+        var next = await reader.FirstAsync(offset, interrupted);
+        for (; next is { } record; next = await reader.NextAsync(interrupted))
+        {
+            var decoded = records.PutOf(record);
+            if (valueless is { Count: > 0 } && !records.LacksEtcdValues)
+                await valueless.WriteAsync(WriteCondition.None);
+            if (decoded is not { } put) continue;
+            if (valueless is not null && records.LacksEtcdValues) valueless.Hold(put.Key, reader.Position);
+            else await writer.AddAsync(put, reader.Position);
+        }
+
+        if (valueless is not null) await valueless.WriteAsync(WriteCondition.IfAbsent);
+        await writer.CompleteAsync();
+    }
+
+    private async Task<int> ImportAsync(
+        Stream input, ImportRecords records, ParseResult parse, BulkWriter writer, CtlContext context)
+    {
+        var (offset, allowsEmpty) = (parse.GetValue(_offset) ?? 0, parse.GetValue(_allowEmpty));
+        var valueless = allowsEmpty || parse.GetValue(_ifAbsent) ? null : new ValuelessRecords(writer);
+        var reader = records.ReaderOf(input);
+        var length = input.CanSeek ? input.Length : 0;
+        var canContinue = true;
+        try
+        {
+            using (new Progress(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
+                await CopyAsync(reader, offset, records, valueless, writer, context.Interrupted);
+
+            canContinue = false;
+            if (reader.Position < offset)
+                throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
+            if (reader.Position == 0 && records.NeedsInput) throw new FormatException("the input is empty, so the export has probably failed");
+            if (reader.IsEtcdResponsePartial) context.Say("kvctl: etcd has more keys than the input holds (\"more\": true): export them again without --limit");
+            if (records.LacksEtcdValues && !allowsEmpty && (writer.Written > 1 || writer.Kept > 0))
+                context.Say($"kvctl: all values were empty, so existing keys were kept: {ValuelessRecords.Advice}");
+            if (records.LooksLikeConsul)
+                context.Say("kvctl: all values look like base64, but are stored as text. --format consul decodes them");
+            var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
+            context.Print(result.Json(), result.Text());
+            return valueless is not null && writer.Kept > 0 ? ExitCode.Partial : ExitCode.Done;
+        }
+        catch (FormatException e)
+        {
+            await writer.CompleteAsync();
+            canContinue = writer.Written + writer.Kept > 0;
+            var advice = FormatGuess.AdviceFor(reader.Head, expectsJson: true) ?? AdviceFor(parse.GetValue(_format));
+            return context.Fail(
+                new RequestError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
+        }
+        finally
+        {
+            if (canContinue)
+            {
+                var next = await writer.SettleAsync(valueless?.Position ?? Math.Max(offset, reader.Position));
+                context.Say($"kvctl: records written: {writer.Written}; continue with --offset {next}");
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Unicode;
+using KvStore.Daemon.Config;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data.Input;
+
+/// <summary>Turns each file below a directory into a put of its exact bytes. Its relative path follows the prefix.</summary>
+internal sealed partial class FolderRecords(string directory, byte[] prefix, CancellationToken cancellation)
+{
+    private const int MaxPathBytes = 4096;
+    private const string Skipped = ".git";
+
+    private readonly WantedRecords _wanted = new();
+
+    /// <summary>The real paths of the directories that are being read, from the root on. Each ends with a slash.</summary>
+    private readonly List<string> _open = [];
+
+    /// <summary>Whether a text file of one line loses its line break and its byte order mark, which an editor has added.</summary>
+    public bool Trims { get; init; }
+
+    public required PathPatterns Excluded { get; init; }
+
+    /// <summary>Gets each doubt about a file that is stored anyway.</summary>
+    public required Action<string> Warn { get; init; }
+
+    /// <summary>The relative paths of the directories without any entry. Git leaves a submodule so until it is checked out.</summary>
+    public List<string> EmptyFolders { get; } = [];
+
+    /// <summary>Whether it has found a file other than those that only keep an empty directory in git.</summary>
+    public bool HasContent { get; private set; }
+
+    /// <summary>It skips no file silently, because --prune would then delete its key.</summary>
+    /// <exception cref="FormatException">It names the file that cannot be used.</exception>
+    public WantedRecords Load()
+    {
+        Visit("");
+        return _wanted;
+    }
+
+    private static string RealPathOf(string path)
+    {
+        Span<byte> real = stackalloc byte[MaxPathBytes];
+        if (RealPath(path, real) != 0) return Encoding.UTF8.GetString(real[..real.IndexOf((byte)0)]);
+        var cause = Marshal.GetLastPInvokeErrorMessage();
+        throw new IOException(path.Contains('\uFFFD') ? "its name is not UTF-8. Rename it"
+            : new FileInfo(path).LinkTarget is { } target ? $"it is a link to '{target}': {cause}" : cause);
+    }
+
+    [LibraryImport("libc.so.6", EntryPoint = "realpath", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial nint RealPath(string path, Span<byte> resolved);
+
+    private void Visit(string name)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        var path = Path.Join(directory, name);
+        if (name.Length > 0 && Excluded.Match(name, Directory.Exists(path))) return;
+        try
+        {
+            var real = RealPathOf(path);
+            var folder = real.TrimEnd('/') + '/';
+            if (_open is [var root, ..] && (!folder.StartsWith(root, StringComparison.Ordinal) || folder[root.Length..].Split('/').Contains(Skipped)))
+                throw new IOException($"it is a link to '{real}', outside the synchronised files. Replace it by a copy, or delete it");
+            if (Directory.Exists(real)) AddDirectory(name, folder);
+            else AddFile(name, real);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            var otherwise = name.Length > 0 ? ". --exclude leaves a file out" : "";
+            throw new FormatException($"cannot use '{path}': {e.Message.TrimEnd('.')}{otherwise}", e);
+        }
+    }
+
+    private void AddDirectory(string name, string real)
+    {
+        if (_open.Contains(real)) throw new IOException("it is a link to a directory that contains it. Delete it");
+        _wanted.Charge(name.Length);
+        _open.Add(real);
+        var entries = Directory.GetFileSystemEntries(real).Select(entry => Path.GetFileName(entry)).Where(entry => entry != Skipped).ToList();
+        if (entries.Count == 0) EmptyFolders.Add(name);
+
+        // Kubernetes keeps the files of a volume in a dated directory, and links their names into it through ..data.
+        if (new FileInfo(Path.Join(real, "..data")).LinkTarget is not null) entries.RemoveAll(entry => entry.StartsWith("..", StringComparison.Ordinal));
+        foreach (var entry in entries.Order(StringComparer.Ordinal)) Visit(Path.Join(name, entry));
+        _open.Remove(real);
+    }
+
+    private void AddFile(string name, string real)
+    {
+        byte[] key = [.. prefix, .. Encoding.UTF8.GetBytes(name)];
+        if (FileStatus.Of(real) is not { IsRegularFile: true }) throw new IOException("it is a pipe, a socket or a device. Move it away");
+        if (key.Length > Limits.KeyBytes) throw new IOException($"its key would have more than {Limits.KeyBytes} bytes. Shorten its path");
+        if (new FileInfo(real).Length > Limits.ValueBytes) throw new IOException($"a value has at most {Limits.ValueBytes >> 20} MiB. Move it away");
+        ReadOnlyMemory<byte> value = InputFile.ReadBytes(real);
+        if (value.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
+            Warn($"'{Path.Join(directory, name)}' is a pointer of Git LFS, not the file itself: run 'git lfs pull'");
+        if (Trims && value.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
+            Warn($"'{Path.Join(directory, name)}' is UTF-16, and is not trimmed: save it as UTF-8");
+        HasContent |= Path.GetFileName(name) is not (".gitkeep" or ".keep" or ".gitignore");
+        _wanted.Add(new WriteOperation(WriteKind.Put, key, Trims ? Trimmed(value) : value));
+    }
+
+    /// <summary>Returns any other file than one line of text unchanged.</summary>
+    private static ReadOnlyMemory<byte> Trimmed(ReadOnlyMemory<byte> file)
+    {
+        var line = file[(file.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0)..];
+        if (line.Span.EndsWith("\n"u8)) line = line[..^(line.Span.EndsWith("\r\n"u8) ? 2 : 1)];
+        var hasControls = line.Span.ContainsAnyInRange<byte>(0, 8) || line.Span.ContainsAnyInRange<byte>(10, 31);
+        return hasControls || !Utf8.IsValid(line.Span) ? file : line;
+    }
+}

@@ -1,0 +1,75 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`put KEY VALUE`: stores a value.</summary>
+internal sealed class PutCommand : CtlCommand
+{
+    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key, 1 to 4096 bytes");
+    private readonly Argument<string?> _value = Parameters.OptionalOperand(
+        "VALUE", "the value; - reads standard input and @FILE reads a file, unless -- comes between KEY and VALUE");
+    private readonly Option<string?> _literal = Parameters.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
+    private readonly WriteModeOptions _mode = new();
+    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live: the key expires after this duration");
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "write only if the key does not exist; implies --strong");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly Option<bool> _valueBase64 =
+        Parameters.Flag("--value-base64", "the value is base64-encoded, also if it is read from a file or standard input");
+
+    public PutCommand() : base("put", "set the value of a key", "kvctl put user/42 Ada --ttl 30m")
+    {
+        Arguments.Add(_key);
+        Arguments.Add(_value);
+        Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
+        Option[] options =
+            [_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId, _mode.Quiet, _keyBase64, _valueBase64];
+        foreach (var option in options) Options.Add(option);
+        Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(conditions);
+    }
+
+    public override bool KnowsTrace => true;
+
+    public override bool WritesArguments => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        context = _mode.OutputOf(parse, context);
+        var condition = parse.GetValue(_ifAbsent) ? WriteCondition.IfAbsent : _mode.Condition(parse);
+        var options = new WriteOptions(
+            _mode.Mode(parse, context.Settings.Write, condition is not null),
+            TtlMs: (ulong)(parse.GetValue(_ttl)?.TotalMilliseconds ?? 0),
+            Condition: condition ?? WriteCondition.None,
+            RequestId: _mode.IdOf(parse))
+        {
+            ReturnsPrevious = parse.GetValue(_mode.PrintOld),
+        };
+        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var held = _mode.Held(parse, context, [key]);
+        var value = await ValueAsync(parse, context);
+        if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held).RunAsync([key], value);
+        var tooLarge = new RequestError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
+        return context.ToTheEnd().Fail(tooLarge with { Advice = "compress it, or split it over several keys" }, key, options.Mode.Name());
+    }
+
+    private async Task<byte[]> ValueAsync(ParseResult parse, CtlContext context)
+    {
+        var (operand, literal, base64) = (parse.GetValue(_value), parse.GetValue(_literal), parse.GetValue(_valueBase64));
+        if (operand is null) return ValueSource.Literal(literal ?? throw new UsageException($"'put' needs VALUE: {_value.Description}"), base64);
+        if (literal is not null) throw new UsageException("VALUE and --value cannot be used together");
+
+        // In `put -- KEY -` the dashes protect the key, and scripts rely on `-` being standard input there. In `put KEY -- VALUE` they can only mean the value.
+        return IsBehindDashes(_value) && !IsBehindDashes(_key)
+            ? ValueSource.Literal(operand, base64)
+            : await ValueSource.ReadValueAsync(operand, base64, Limits.ValueBytes, context.Streams.OpenInput, context.Interrupted);
+
+        bool IsBehindDashes(Argument argument) => RawArguments.StoodBehindDashes(parse.GetResult(argument)!.Tokens[0].Value);
+    }
+}

@@ -1,0 +1,145 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Data.Documents;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`scan [PREFIX]`: records in key order, across partitions.</summary>
+internal sealed class ScanCommand : CtlCommand
+{
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "list only keys with this prefix");
+    private readonly Option<string?> _start = Parameters.Text("--start", "KEY", "start of the key range (inclusive)");
+    private readonly Option<string?> _end = Parameters.Text("--end", "KEY", "end of the key range (exclusive)");
+    private readonly Option<long?> _limit = Parameters.Number("--limit", "N", "stop after N records (default: print all)", 1, long.MaxValue);
+    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "print keys without values");
+    private readonly Option<bool> _null = Parameters.Flag("--null", "print only keys, NUL-terminated, for xargs -0");
+    private readonly Option<bool> _count = Parameters.Flag("--count", "print only the number of records");
+    private readonly ReadModeOptions _mode = new();
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX, --start and --end are base64-encoded");
+
+    private readonly Option<ReadOnlyMemory<byte>?> _cursor = Parameters.Word<ReadOnlyMemory<byte>?>(
+        "--cursor", "C", "continue a scan that stopped at its --limit; repeat its other options",
+        "a cursor that kvctl printed",
+        (string word, out ReadOnlyMemory<byte>? value) =>
+        {
+            var ok = ScanDocument.TryParseCursor(word, out var cursor);
+            value = cursor;
+            return ok;
+        },
+        otherwise: null);
+
+    public ScanCommand() : base("scan", "list keys and values in key order", "kvctl scan user/ --limit 10")
+    {
+        Arguments.Add(_prefix);
+        _null.Aliases.Add("-0");
+        foreach (Option option in (Option[])[_start, _end, _limit, _keysOnly, _null, _count, .. _mode.All, _cursor, _keyBase64])
+            Options.Add(option);
+        Exclusive(_mode.All);
+        Exclusive(_null, _count);
+    }
+
+    private enum Form
+    {
+        Records,
+        NulTerminatedKeys,
+        Count,
+    }
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var form = parse.GetValue(_count) ? Form.Count : parse.GetValue(_null) ? Form.NulTerminatedKeys : Form.Records;
+        if (form == Form.NulTerminatedKeys && context.Settings.Json) throw new UsageException("--null and --json cannot be used together");
+        var request = new ScanRequest
+        {
+            Consistency = _mode.Consistency(parse, context.Settings.Read),
+            KeysOnly = parse.GetValue(_keysOnly) || form != Form.Records,
+            Prefix = Bound(parse.GetValue(_prefix), parse),
+            Start = Bound(parse.GetValue(_start), parse),
+            End = Bound(parse.GetValue(_end), parse),
+            Cursor = parse.GetValue(_cursor) ?? default,
+        };
+        try
+        {
+            await using var client = await context.ConnectAsync();
+            await PrintAsync(client, request, parse.GetValue(_limit) ?? long.MaxValue, form, context);
+            return ExitCode.Done;
+        }
+        catch (KvException e)
+        {
+            return context.Fail(CtlError.Of(e), requested: request.Consistency.Name());
+        }
+    }
+
+    /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
+    private static async Task PrintAsync(KvClient client, ScanRequest request, long limit, Form form, CtlContext context)
+    {
+        var left = limit;
+        var pages = ScanPages.ReadAsync(
+            request, next => client.ScanPageAsync(next, cancellation: context.Interrupted).AsTask(), prefetches: true, limit);
+        ScanPage? oldest = null;
+        await foreach (var page in pages)
+        {
+            oldest = Older(oldest, page);
+            left -= page.Records.Count;
+            var ends = !page.More || left <= 0;
+            if (form != Form.Count) Print(page, request, ends, form, context);
+            else if (ends) context.Print(CountDocument.Json(limit - left, request.Consistency, oldest, page), HumanText.Invariant($"{limit - left}\n"));
+            context.Flush();
+            if (!ends || context.Settings.Json) continue;
+            if (ReadModeOptions.Warning(request.Consistency, oldest.Achieved, oldest.StalenessMs) is { } warning) context.Say($"kvctl: {warning}");
+            if (ScanDocument.CursorText(page) is { } cursor) context.Say($"there may be more: continue with --cursor {cursor}");
+        }
+    }
+
+    /// <summary>Returns the staler page: the output is as stale as the stalest page that a follower served.</summary>
+    private static ScanPage Older(ScanPage? before, ScanPage next) =>
+        before?.Achieved == ReadConsistency.Nearest
+            && (next.Achieved != ReadConsistency.Nearest || before.StalenessMs is null || before.StalenessMs >= next.StalenessMs) ? before : next;
+
+    private static void Print(ScanPage page, ScanRequest request, bool ends, Form form, CtlContext context)
+    {
+        for (var i = 0; i < page.Records.Count; i++)
+        {
+            var record = page.Records[i];
+            if (context.Settings.Json)
+            {
+                var isLast = ends && i == page.Records.Count - 1;
+                context.Print(ScanDocument.Json(record, page, request.Consistency, !request.KeysOnly, isLast));
+                continue;
+            }
+
+            // The consumer would split such a key into other keys, and perhaps delete those.
+            if (form == Form.NulTerminatedKeys && record.Key.Span.Contains((byte)0))
+            {
+                context.Flush();
+                throw new IOException(
+                    $"the key {KeyText.Display(record.Key.Span)} contains the byte NUL, so --null cannot print it: use --json, or 'kvctl delete --prefix'");
+            }
+
+            PrintBytes(record.Key.Span, context);
+            if (!request.KeysOnly)
+            {
+                context.Print("\t"u8);
+                PrintBytes(record.Value.Span, context);
+            }
+
+            context.Print(form == Form.NulTerminatedKeys ? "\0"u8 : "\n"u8);
+        }
+    }
+
+    /// <summary>Escapes the bytes on a terminal, which would otherwise execute escape sequences that any client can store.</summary>
+    private static void PrintBytes(ReadOnlySpan<byte> bytes, CtlContext context)
+    {
+        if (context.Streams.OutIsTerminal) context.Print(KeyText.Display(bytes));
+        else context.Print(bytes);
+    }
+
+    private byte[] Bound(string? word, ParseResult parse) =>
+        word is null ? [] : ValueSource.Text(word, parse.GetValue(_keyBase64));
+}

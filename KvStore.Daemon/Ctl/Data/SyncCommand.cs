@@ -1,0 +1,71 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`sync SOURCE PREFIX`: makes the keys under a prefix equal to a directory or an environment file.</summary>
+internal sealed class SyncCommand : CtlCommand
+{
+    private readonly Argument<string> _source = Parameters.Name("SOURCE", "directory, or file of NAME=VALUE lines; - reads those from standard input");
+    private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of each key, which ends with a separator such as /");
+    private readonly Option<bool> _prune = Parameters.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
+    private readonly Option<bool> _trim = Parameters.Flag("--trim", "for a directory: remove the line break from each text file of one line");
+    private readonly Option<bool> _check = Parameters.Flag("--check", "as --plan, but exit with 10 if anything differs");
+    private readonly Option<string[]> _exclude =
+        Parameters.Repeated("--exclude", "PATTERN", "for a directory: neither store nor prune what matches, such as '*.swp' or /drafts/");
+    private readonly PlanOptions _plan = new();
+
+    private readonly Option<string?> _format = Parameters.Word<string?>(
+        "--format", "FORMAT", "for a file: env (default) or dotenv, as for import", "env or dotenv",
+        (string word, out string? format) => (format = word) is "env" or "dotenv", otherwise: null);
+
+    public SyncCommand() : base("sync", "make a prefix equal to a directory or an env file", "kvctl sync ./config '{shop}/config/' --prune")
+    {
+        Arguments.Add(_source);
+        Arguments.Add(_prefix);
+        _format.CompletionSources.Add("env", "dotenv");
+        foreach (var option in (Option[])[_prune, _exclude, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes]) Options.Add(option);
+    }
+
+    public override string Details =>
+        "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
+        + "It skips .git, and leaves records with a lease alone.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var (prefix, prunes) = (RawArguments.ToBytes(parse.GetRequiredValue(_prefix)), parse.GetValue(_prune));
+        var (isPlan, asks) = (parse.GetValue(_plan.Plan) || parse.GetValue(_check), !parse.GetValue(_plan.Yes));
+        KeyPrefix.RefuseWildcard(prefix);
+
+        // The keys of etcd need not begin with a separator.
+        if (KeyPrefix.EndsWithinName(prefix) && (prunes || !EtcdKeys.Prefix.SequenceEqual(prefix)))
+            throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
+        var source = new SyncSource(parse.GetRequiredValue(_source), prefix, context)
+        {
+            Format = parse.GetValue(_format),
+            Trims = parse.GetValue(_trim),
+            Patterns = parse.GetValue(_exclude) ?? [],
+        };
+        var wanted = await source.LoadAsync();
+        if (!source.HasContent && prunes)
+            throw new UsageException("the source is empty, so --prune would delete all keys: check its path, or use 'kvctl delete --prefix'");
+        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(prefix), asks && !isPlan);
+
+        context.RetryBriefly();
+        await using var client = await context.ConnectAsync();
+        var plan = new KeyPlan(_plan.DetailOf(parse, context));
+        await plan.ScanAsync(client, prefix, context);
+        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+        if (prunes) await source.ProtectAsync(plan);
+        writes.AddRange(plan.End(prunes));
+        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
+        return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
+    }
+}

@@ -1,0 +1,99 @@
+using System.Text;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>The directory or the environment file of `sync`: its records, and the keys that it cannot speak for.</summary>
+internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
+{
+    private FolderRecords? _folder;
+
+    public required string? Format { get; init; }
+
+    public required bool Trims { get; init; }
+
+    /// <summary>The patterns of --exclude.</summary>
+    public required string[] Patterns { get; init; }
+
+    /// <summary>Whether the loaded source has anything but placeholders.</summary>
+    public bool HasContent { get; private set; }
+
+    public async Task<IReadOnlyCollection<WriteOperation>> LoadAsync()
+    {
+        var isFolder = path != "-" && Directory.Exists(path);
+        if (isFolder && Format is not null) throw new UsageException($"--format is for a file, but '{path}' is a directory");
+        if (!isFolder && (Trims || Patterns.Length > 0))
+            throw new UsageException($"{(Trims ? "--trim" : "--exclude")} is for a directory, but '{path}' is none");
+        if (Patterns.Contains("")) throw new UsageException("--exclude is empty: give a pattern");
+        return isFolder ? LoadFolder() : await LoadFileAsync();
+    }
+
+    /// <summary>Keeps the excluded keys out of a prune.</summary>
+    /// <exception cref="KvException">The prune would delete the keys of files that are not checked out.</exception>
+    public async Task ProtectAsync(KeyPlan plan)
+    {
+        if (_folder is null) return;
+        foreach (var key in plan.OtherKeys.Where(key => _folder.Excluded.Match(NameOf(key), isDirectory: false)).ToList()) plan.Keep(key);
+        var names = plan.OtherKeys.Where(key => plan.Has(key)).Select(NameOf).ToList();
+        foreach (var empty in _folder.EmptyFolders)
+        {
+            if (names.Find(name => name.StartsWith($"{empty}/", StringComparison.Ordinal)) is not { } name) continue;
+            throw Incomplete(
+                $"the directory '{Path.Join(path, empty)}' is empty, as a submodule is that is not checked out", name,
+                "run 'git submodule update --init --recursive'. If its keys should go, remove the directory");
+        }
+
+        var index = names.Count == 0 ? null : await GitIndex.ReadAsync(path, context.Interrupted);
+        if (index is not null && names.Find(index.NotCheckedOut.Contains) is { } missing)
+            throw Incomplete("a sparse checkout lacks files that git tracks", missing, "run 'git sparse-checkout disable', or use --exclude");
+    }
+
+    private string NameOf(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(prefix.Length));
+
+    private KvException Incomplete(string cause, string name, string advice) => new(
+        KvError.BadFile,
+        $"{cause}. --prune would delete keys such as '{KeyText.Display([.. prefix, .. Encoding.UTF8.GetBytes(name)])}', so nothing was written")
+    {
+        Advice = advice,
+    };
+
+    private IReadOnlyCollection<WriteOperation> LoadFolder()
+    {
+        _folder = new FolderRecords(path, prefix, context.Interrupted) { Trims = Trims, Excluded = new PathPatterns(Patterns), Warn = Warn };
+        try
+        {
+            var puts = _folder.Load().Puts;
+            HasContent = _folder.HasContent;
+            return puts;
+        }
+        catch (FormatException e)
+        {
+            throw new KvException(KvError.BadFile, e.Message) { Advice = "nothing was written" };
+        }
+    }
+
+    private async Task<IReadOnlyCollection<WriteOperation>> LoadFileAsync()
+    {
+        await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
+        try
+        {
+            var dialect = Format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
+            var puts = await EnvironmentRecords.LoadAsync(input, prefix, dialect, Warn, context.Interrupted);
+            HasContent = puts.Count > 0;
+            return [.. puts.Values];
+        }
+        catch (FormatException e)
+        {
+            throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(path)}: {e.Message}") { Advice = "nothing was written" };
+        }
+    }
+
+    private void Warn(string doubt) => context.Say($"kvctl: {doubt}");
+}

@@ -1,0 +1,114 @@
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Data.Queries;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Tracing;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>The part that put, delete and add share: it sends one write per key and prints each outcome.</summary>
+/// <param name="context">A context from <see cref="CtlContext.ToTheEnd"/>, because every write must be sent even if the output closes.</param>
+/// <param name="held">The lock of --if-held.</param>
+internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options, HeldLock? held = null)
+{
+    /// <summary>How many deletes are in flight at once.</summary>
+    private const int AtOnce = 128;
+
+    /// <param name="value">The value of the operation; empty for deletes.</param>
+    public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
+    {
+        KvClient client;
+        try
+        {
+            client = await context.ConnectAsync(options.RequestId);
+        }
+        catch (KvException e)
+        {
+            // Nothing was sent, so the write is definitely not applied.
+            return FailAll(keys, CtlError.Of(e) with { Outcome = Outcome.NotApplied });
+        }
+
+        await using (client)
+        {
+            using var names = new NamesRequest(client);
+            int? code = null;
+            foreach (var some in keys.Chunk(AtOnce))
+            {
+                var writes = Array.ConvertAll(some, key => WriteAsync(client, key, value));
+                for (var i = 0; i < writes.Length; i++)
+                    code = ExitCode.Combine(code, Print(some[i], await writes[i], await names.GetAsync(), keys.Length > 1));
+            }
+
+            return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code ?? ExitCode.Done;
+        }
+    }
+
+    private async Task<Answer> WriteAsync(KvClient client, byte[] key, ReadOnlyMemory<byte> value)
+    {
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var operation = new WriteOperation(kind, key, value, options.TtlMs, options.Condition) { ReturnsPrevious = options.ReturnsPrevious };
+            var result = kind switch
+            {
+                _ when held is not null => (await held.BatchAsync(client, [operation], options.RequestId, context.Interrupted))[0],
+                WriteKind.Put => await client.PutAsync(key, value, options, context.Interrupted),
+                WriteKind.Delete => await client.DeleteAsync(key, options, context.Interrupted),
+
+                // AddAsync returns only the sum, and the document needs the whole result.
+                _ => (await client.BatchAsync(new[] { operation }, options, cancellation: context.Interrupted))[0],
+            };
+            var elapsedUs = ElapsedUs(start);
+            return new Answer(
+                result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfWrite(result.Partition, result.Revision.Index), start, context));
+        }
+        catch (KvException e)
+        {
+            return new Answer(default, CtlError.Of(e), 0, null);
+        }
+    }
+
+    private int Print(byte[] key, in Answer write, NodeNames names, bool namesKey)
+    {
+        if (write.Error is { } error)
+        {
+            if (error.Outcome == Outcome.Unknown && error.Code != KvError.IdExpired && !options.RequestId.IsNone)
+                error =
+                    error with { Advice = $"repeat the command, or query the write's outcome: kvctl outcome {options.RequestId} --key {KeyText.Display(key)}" };
+            return context.Fail(error, key, options.Mode.Name(), names);
+        }
+
+        if (context.Settings.Json) context.Print(Document(key, write, names));
+        else if (options.ReturnsPrevious) PrintPrevious(key, write.Result.Previous);
+        else context.Print(WriteDocument.Text(key, kind, write.Result, names, namesKey));
+        if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
+        if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
+            context.Say("kvctl: keys take no wildcards; to delete all keys with a prefix, use --prefix");
+        return ExitCode.Done;
+    }
+
+    private DocumentWriter Document(byte[] key, in Answer write, NodeNames names) =>
+        WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId, options.ReturnsPrevious).Trace(write.Steps, names);
+
+    /// <summary>Prints the old value as `get` would have.</summary>
+    private void PrintPrevious(byte[] key, ReadOnlyMemory<byte>? previous)
+    {
+        if (previous is not { } value) context.Say($"kvctl: {KeyText.Display(key)}: there was no old value");
+        else if (context.Streams.OutIsTerminal) context.Print($"{KeyText.DisplayLines(value.Span)}\n");
+        else context.Print([.. value.Span, (byte)'\n']);
+    }
+
+    private int FailAll(byte[][] keys, RequestError error)
+    {
+        foreach (var key in keys) context.Fail(error, key, options.Mode.Name());
+        return ExitCode.Of(error);
+    }
+
+    /// <param name="Steps">Null without --trace.</param>
+    private readonly record struct Answer(WriteResult Result, RequestError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
+
+    private static long ElapsedUs(long start) => (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
+}
