@@ -6,13 +6,13 @@ using KvStore.Daemon.Ctl.Cluster;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
-using KvStore.Daemon.Ctl.Commands.Exec;
-using KvStore.Daemon.Ctl.Commands.History;
-using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Tool;
-using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Data;
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Ctl.History;
+using KvStore.Daemon.Ctl.Services;
+using KvStore.Daemon.Ctl.Services.Exec;
+using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Tokens;
 
 namespace KvStore.Daemon.Ctl;

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using KvStore.Daemon.Ctl.History;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

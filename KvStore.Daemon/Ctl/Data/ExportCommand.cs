@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Documents;

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Data.Input;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;

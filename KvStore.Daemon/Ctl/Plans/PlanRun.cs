@@ -23,28 +23,31 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
     public required bool Asks { get; init; }
 
-    /// <summary>The source of the plan, if it is a rollback.</summary>
-    public RollbackPlan? Rollback { get; init; }
+    /// <summary>Whether a plan that is not atomic anyway goes on past a key that has changed.</summary>
+    public bool SkipsChanged { get; init; }
 
-    /// <summary>
-    /// Lists the changes, and writes them. It stops at a key that has changed. A rollback that is not atomic anyway
-    /// goes on, because the history may not last until a repeat.
-    /// </summary>
+    /// <summary>The keys that the plan skips already, because they have changed. An atomic plan fails instead.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> Changed { get; init; } = [];
+
+    /// <summary>What the user risks by interrupting a plan that skips changed keys.</summary>
+    public string? Risk { get; init; }
+
+    /// <summary>Lists the changes, and writes them. By default, it stops at a key that has changed.</summary>
     /// <returns>The exit status.</returns>
     public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var cost = writes.Count > 1 ? await HistoryCost.AskAsync(client, prefix, context.Interrupted) : HistoryCost.None;
         var writer = WriterOf(writes);
-        var goesOn = Rollback is not null && !writer.IsAtomic;
-        if (!goesOn && Rollback?.Changed is [var changed, ..]) throw ConditionalBatches.Conflict(changed.Span);
+        var goesOn = SkipsChanged && !writer.IsAtomic;
+        if (!goesOn && Changed is [var changed, ..]) throw ConditionalBatches.Conflict(changed.Span);
         if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
 
         // A reader that leaves, such as head, must not end the command with a false success.
         var output = context.ToTheEnd();
         if (!output.Settings.Json) output.Print(PlanDocument.Of(plan, IsPlan).ChangesText);
         output.Flush();
-        if (goesOn && Rollback!.Risk is { } risk) context.Say($"kvctl: {risk}");
+        if (goesOn && Risk is not null) context.Say($"kvctl: {Risk}");
         try
         {
             await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);

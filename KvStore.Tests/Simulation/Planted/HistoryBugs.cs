@@ -1,4 +1,4 @@
-using KvStore.Tests.Daemon.Ctl.Undo;
+using KvStore.Tests.Daemon.Ctl.History;
 using KvStore.Tests.Node.KeyHistories;
 using KvStore.Tests.Simulation.KeyHistories;
 
@@ -33,7 +33,7 @@ internal static class HistoryBugs
             "plan.ConditionOf(put.Key.Span)",
             "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null"),
         Undo(
-            "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/Plans/RollbackPlan.cs",
+            "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/History/RollbackPlan.cs",
             "_expired.Where(key => plan.Has(key.Span))", "_expired.Where(key => key.IsEmpty)"),
     ];
 

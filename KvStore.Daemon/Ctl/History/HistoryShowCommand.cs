@@ -1,0 +1,86 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.History.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.History;
+
+/// <summary>`history show`: lists the changes of a key or under a prefix, newest first.</summary>
+internal sealed class HistoryShowCommand : CtlCommand
+{
+    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "key whose changes are listed");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "list the changes of all keys with this prefix");
+    private readonly Option<string?> _since = Parameters.Text("--since", "TIME", "only changes after this time or age, such as 14:30 or 1h");
+    private readonly Option<bool> _diff = Parameters.Flag("--diff", "show the changed lines of each value");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
+
+    public HistoryShowCommand() : base("show", "list who changed a key, when, and to what", "kvctl history show --prefix '{shop}/' --since 1h --diff")
+    {
+        Arguments.Add(_key);
+        foreach (var option in (Option[])[_prefix, _since, _diff, _keyBase64]) Options.Add(option);
+    }
+
+    public override string Details => "The table is newest first. With --json, the changes come key by key, each key's newest first.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var (key, prefix, since) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_since));
+        if (key is null == prefix is null) throw new UsageException("give either KEY or --prefix");
+        var name = key is null ? ValueSource.Text(prefix!, parse.GetValue(_keyBase64)) : ValueSource.Key(key, parse.GetValue(_keyBase64));
+        if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
+        if (since is not null) HistoryPoint.Check(_since.Name, since, takesRevision: false, context);
+
+        await using var client = await context.ConnectAsync();
+        var sinceMs = since is null ? 0 : (await HistoryPoint.OfAsync(_since.Name, since, client, name, context)).TimeMs;
+        var reader = await client.HistoryReaderAsync(context.Interrupted);
+        var table = new ChangeTable { HasKeys = key is null, HasValues = !parse.GetValue(_diff) };
+        var completeMs = 0L;
+        if (key is not null) Add(await FolderHint.ReadKeyAsync(reader, name, sinceMs, "history show"));
+        else
+        {
+            await foreach (var (_, page) in reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, name) { SinceMs = sinceMs }))
+            {
+                completeMs = page.Policies.All.Select(policy => policy.CompleteMs).Append(completeMs).Max();
+                foreach (var history in page.Keys) Add(history);
+            }
+        }
+
+        if (!context.Settings.Json) context.Print(table.Text(context.Streams));
+        if (table.HasDoubt)
+            context.Say("kvctl: ~ marks a time in doubt: the clocks have jumped, or its node had started alone");
+        if (completeMs > sinceMs && (since is not null || !context.Settings.Json))
+            context.Say($"kvctl: changes before {DocumentWriter.MomentText(completeMs)} may be missing");
+        return ExitCode.Done;
+
+        // Prints the changes of a key as JSON, or keeps their rows.
+        void Add(KeyHistory history)
+        {
+            completeMs = Math.Max(completeMs, history.CompleteSinceMs);
+            foreach (var (change, before) in KeyChangeDocument.NewestFirst(history, sinceMs))
+            {
+                var diff = parse.GetValue(_diff) ? DiffOf(history, change, before) : null;
+                if (!context.Settings.Json) table.Add(history.Key.Span, change, diff);
+                else if (diff is null) context.Print(KeyChangeDocument.Json(history, change));
+                else context.Print(KeyChangeDocument.Json(history, change).Text("diff", diff));
+            }
+        }
+    }
+
+    private static string DiffOf(KeyHistory history, RecordedChange change, RecordedChange? before)
+    {
+        if (change.Kind == RecordedChangeKind.Purge) return "";
+        if (before is null && change.Kind != RecordedChangeKind.Baseline && history.CompleteSinceMs >= change.LoggedByMs)
+            return "the previous value is not in the history\n" + (change.Value is { } value ? ValueDiff.Of([], 0, value.Span) : "");
+        var old = before?.IsLiveAt(change.TimeMs) == true ? before : null;
+        return change is { Found: true, Value: null }
+            ? $"binary or large: {old?.ValueBytes ?? 0} bytes before, {change.ValueBytes} after\n"
+            : ValueDiff.Of(old is null ? [] : old.Value?.ToArray(), old?.ValueBytes ?? 0, change.Value.GetValueOrDefault().Span);
+    }
+}

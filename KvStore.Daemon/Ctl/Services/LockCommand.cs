@@ -1,0 +1,80 @@
+using System.CommandLine;
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Services;
+
+/// <summary>`lock KEY -- CMD` runs a command while it holds a lock. `lock KEY --evict` makes the holder give it up.</summary>
+internal sealed class LockCommand : CtlCommand
+{
+    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key of the lock");
+    private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
+    private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
+    private readonly Option<string?> _value = Parameters.Literal("--value", "TEXT", "the value of the lock, which names its holder (default: host and pid)");
+    private readonly Option<bool> _evict = Parameters.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+
+    public LockCommand()
+        : base("lock", "run a command while holding a lock", "kvctl lock {billing}/lock -- /usr/bin/billing\nkvctl lock {billing}/lock --evict")
+    {
+        Arguments.Add(_key);
+        foreach (Option option in (Option[])[_ttl, _wait, _value, _evict, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[_ttl, _wait, _value]) Exclusive(_evict, option);
+    }
+
+    public override string ChildUsage => ChildCommand.Usage;
+
+    public override string Details =>
+        $"CMD gets a fencing token in {HeldLock.FenceVariable}, and can write with --if-held. If the lock is lost, CMD and its children get SIGTERM, and "
+        + "SIGKILL before the lease expires. The exit status is that of CMD, or 4 (not acquired), 11 (lost), 126 or 127 (cannot run).";
+
+    public override bool IsService => true;
+
+    public override bool WritesArguments => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        if (parse.GetValue(_evict))
+            return context.Settings.Child is null ? await EvictAsync(key, context) : throw new UsageException("--evict runs no command: leave out -- CMD");
+        var command = context.Settings.Child ?? throw new UsageException("'lock' needs -- CMD: the command to run while the lock is held");
+        await using var run = new LockRun(context, key, parse.GetValue(_ttl), parse.GetValue(_wait));
+        if (!await run.AcquireAsync(parse.GetValue(_value) is { } value ? RawArguments.ToBytes(value) : null, waitsForPlainRecord: true))
+            return run.FailAsBlocked();
+        return (await run.RunAsync(command))?.OwnCode ?? ExitCode.LockLost;
+    }
+
+    /// <summary>Rewrites the record under its lease. The holder's renewals then fail, but the key stays blocked until the holder has stopped.</summary>
+    private static async Task<int> EvictAsync(byte[] key, CtlContext context)
+    {
+        await using var client = await context.ConnectAsync();
+        using var names = new NamesRequest(client);
+        var start = Stopwatch.GetTimestamp();
+        var holder = await client.GetAsync(key, ReadOptions.Quorum, context.Interrupted);
+        if (!holder.Found) return Refuse("the lock is not held", "there is no holder to evict");
+        if (holder.Lease == 0) return Refuse("the key has a record that is not a lock", "to remove it, use 'kvctl delete'");
+        try
+        {
+            var options = new WriteOptions(Condition: WriteCondition.IfRevision(holder.Revision)) { Lease = holder.Lease };
+            var result = await client.PutAsync(key, holder.Value, options, context.Interrupted);
+            var (elapsedUs, nodes) = ((long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, await names.GetAsync());
+            context.Print(
+                WriteDocument.Json(key, WriteKind.Put, result, nodes, elapsedUs, default),
+                $"evicted {ServiceStatus.Text(holder.Value)}: it stops at its next renewal\n");
+            return ExitCode.Done;
+        }
+        catch (KvException failure) when (failure.Code is KvError.ConditionFailed or KvError.LeaseGone)
+        {
+            return Refuse("the holder has just changed", "repeat the command to evict the new one");
+        }
+
+        int Refuse(string message, string advice) =>
+            context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
+    }
+}

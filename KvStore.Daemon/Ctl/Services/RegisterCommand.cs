@@ -1,0 +1,54 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Input;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Services;
+
+/// <summary>`register KEY VALUE... -- CMD`: records that exist while a command runs.</summary>
+internal sealed class RegisterCommand : CtlCommand
+{
+    private readonly Argument<string[]> _pairs = Parameters.Operands("KEY VALUE", "the records; each value is taken literally");
+    private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the records outlive");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "each KEY is base64-encoded");
+    private readonly Option<bool> _valueBase64 = Parameters.Flag("--value-base64", "each VALUE is base64-encoded");
+
+    public RegisterCommand() : base("register", "keep records while a command runs", "kvctl register web/host1 10.0.0.7:8080 -- /usr/bin/web")
+    {
+        Arguments.Add(_pairs);
+        foreach (Option option in (Option[])[_ttl, _keyBase64, _valueBase64]) Options.Add(option);
+    }
+
+    public override string ChildUsage => ChildCommand.Usage;
+
+    public override string Details =>
+        "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. A record is written whenever its "
+        + "key has none, and never replaces another. This is no health check. The exit status is that of CMD.";
+
+    public override bool IsService => true;
+
+    public override bool WritesArguments => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var records = Records(parse);
+        var command = context.Settings.Child ?? throw new UsageException("'register' needs -- CMD: the command whose lifetime the records share");
+        await using var registration = new Registration(context, records, parse.GetValue(_ttl));
+        await registration.StartAsync();
+        var options = new ChildOptions { Stop = registration.Refused, StopTimeout = ChildOptions.UsualStopTimeout };
+        var exit = await ChildProcess.RunAsync(command, options, context);
+        return registration.Refusal is { } refusal ? throw refusal.As(Outcome.None) : exit.OwnCode;
+    }
+
+    private WriteOperation[] Records(ParseResult parse)
+    {
+        var words = parse.GetRequiredValue(_pairs);
+        if (words.Length % 2 != 0) throw new UsageException($"'{words[^1]}' has no VALUE: give pairs of KEY and VALUE, then -- and the command");
+        if (words.Chunk(2).CountBy(pair => pair[0]).FirstOrDefault(key => key.Value > 1).Key is { } twice)
+            throw new UsageException($"'{twice}' is listed twice");
+        return [.. words.Chunk(2).Select(pair => new WriteOperation(
+            WriteKind.Put, ValueSource.Key(pair[0], parse.GetValue(_keyBase64)), ValueSource.Literal(pair[1], parse.GetValue(_valueBase64))))];
+    }
+}

@@ -1,0 +1,84 @@
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+using Records = System.Collections.Generic.IReadOnlyDictionary<System.ReadOnlyMemory<byte>, KvStore.Protocol.Messages.ScanRecord>;
+
+namespace KvStore.Daemon.Ctl.Services.Watching;
+
+/// <summary>
+/// Runs a command with all watched records on its standard input, until it has succeeded with the latest ones. The watch continues during a run, and the
+/// changes of that time lead to one more run.
+/// </summary>
+internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, CtlContext context)
+{
+    private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
+
+    /// <summary>Ends only by an exception. If the watch ends during a run, the command is stopped first.</summary>
+    public async Task RunAsync()
+    {
+        Records? applied = null;
+        var pause = s_shortestPause;
+        await AwaitChangeAsync(Timeout.InfiniteTimeSpan);
+        while (true)
+        {
+            var records = watch.Followers[0].Records;
+
+            // A failed run may have done half of its work, so it is repeated even if the records return to those of the last good run.
+            if (applied is null || !AreEqual(applied, records)) applied = await TryRunAsync(records, pause) ? records : null;
+            await AwaitChangeAsync(applied is null ? pause : Timeout.InfiniteTimeSpan);
+            pause = applied is null ? Shorter(2 * pause, s_longestPause) : s_shortestPause;
+        }
+    }
+
+    private async Task AwaitChangeAsync(TimeSpan time)
+    {
+        using var limit = new CancellationTokenSource(time);
+        await watch.AwaitChangeAsync(limit.Token);
+        ThrowIfEnded();
+    }
+
+    private void ThrowIfEnded()
+    {
+        context.Interrupted.ThrowIfCancellationRequested();
+        watch.ThrowIfFailed();
+    }
+
+    /// <param name="pause">The time until a failed run is repeated.</param>
+    private async Task<bool> TryRunAsync(Records records, TimeSpan pause)
+    {
+        var name = $"'{RawArguments.Printable(command.Name)}'";
+        watch.ShowProgress($"running {name}");
+        var options = new ChildOptions
+        {
+            WriteInput = input => Write(records, input),
+            Stop = watch.Failed,
+            StopTimeout = ChildOptions.UsualStopTimeout,
+            SparesDaemons = true,
+        };
+        var exit = await ChildProcess.RunAsync(command, options, context);
+        ThrowIfEnded();
+        var progress = exit.IsSuccess
+            ? $"{name} is up to date; records: {HumanText.Count(records.Count)}"
+            : $"{name} {exit}; it runs again in {SpokenDuration.Of(pause)}, or after a change";
+        watch.ShowProgress(progress);
+        if (!exit.IsSuccess) context.Say($"kvctl: {progress}");
+        return exit.IsSuccess;
+    }
+
+    private static bool AreEqual(Records a, Records b) => a.Count == b.Count && a.Values.Zip(b.Values).All(
+        pair => pair.First.Key.Span.SequenceEqual(pair.Second.Key.Span) && RecordFollower.HaveEqualValues(pair.First, pair.Second));
+
+    private static void Write(Records records, Stream input)
+    {
+        foreach (var record in records.Values)
+        {
+            using var document = RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs);
+            input.Write(document.Finish().Span);
+        }
+    }
+
+    private static TimeSpan Shorter(TimeSpan a, TimeSpan b) => a < b ? a : b;
+}

@@ -1,0 +1,145 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Threading.Channels;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Notation;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Services.Watching;
+
+/// <summary>Keeps a copy of watched records in the background, and tells one caller when keys or values have changed and settled.</summary>
+internal sealed class RecordFollower : IAsyncDisposable
+{
+    /// <summary>Records that never stop changing delay the caller by at most this many times the settle time.</summary>
+    private const int SettlesAtMost = 10;
+
+    private const long UsualSettleMs = 200;
+    private const long LongestSettleMs = 3_600_000;
+
+    private static readonly TimeSpan s_connectPause = TimeSpan.FromSeconds(1);
+
+    /// <summary>Holds a signal while keys or values have changed. It is completed with the failure that ends the watch.</summary>
+    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
+
+    private readonly Lock _gate = new();
+    private readonly TimeSpan _settle;
+    private readonly ServiceStatus _status;
+    private readonly CtlContext _context;
+    private readonly CancellationTokenSource _stop;
+    private readonly Task _following;
+
+    private volatile WatchUpdate? _latest;
+    private bool _hasFirstCopy;
+
+    /// <summary>The state of the command, which the status shows unless the watch is stale.</summary>
+    private string _progress = "";
+
+    /// <param name="settle">How long the records must stay unchanged: the value of <see cref="SettleOption"/>.</param>
+    public RecordFollower(byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, CtlContext context)
+    {
+        (_settle, _status, _context) = (settle ?? TimeSpan.FromMilliseconds(UsualSettleMs), status, context);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
+        _following = FollowAsync(prefix, options, _stop.Token);
+    }
+
+    /// <summary>The latest copy. There is one once <see cref="AwaitChangeAsync"/> has returned true.</summary>
+    public IReadOnlyDictionary<ReadOnlyMemory<byte>, ScanRecord> Records => _latest!.Records;
+
+    /// <param name="action">What follows a change.</param>
+    public static Option<TimeSpan?> SettleOption(string action) => Parameters.Word<TimeSpan?>(
+        "--settle", "DURATION", $"{action} when nothing has changed for this long, or {SettlesAtMost} times as long after a change "
+        + $"(default: {DurationText.Format(UsualSettleMs)})", "0, or a duration up to 1h such as 200ms or 5s",
+        (string word, out TimeSpan? value) =>
+        {
+            var ok = DurationText.TryParse(word == "0" ? "0s" : word, out var ms) && ms <= LongestSettleMs;
+            value = ok ? TimeSpan.FromMilliseconds(ms) : null;
+            return ok;
+        },
+        otherwise: null);
+
+    /// <summary>A new revision, expiry or lease alone is no change.</summary>
+    public static bool HaveEqualValues(ScanRecord? a, ScanRecord? b) => a is { } first && b is { } second && first.Value.Span.SequenceEqual(second.Value.Span);
+
+    /// <summary>Waits for the first copy, or for a change and then until the records have settled. Returns false if none comes in time.</summary>
+    /// <exception cref="KvException">The watch has ended.</exception>
+    public async Task<bool> AwaitChangeAsync(TimeSpan time, CancellationToken cancellation = default)
+    {
+        if (!await ChangesWithinAsync(time, cancellation)) return false;
+        var start = Stopwatch.GetTimestamp();
+        while (_hasFirstCopy && (SettlesAtMost * _settle) - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } left)
+            if (!await ChangesWithinAsync(left < _settle ? left : _settle, cancellation)) break;
+        _hasFirstCopy = true;
+        return true;
+    }
+
+    /// <param name="progress">Null if only the state of the watch has changed.</param>
+    public void ShowProgress(string? progress)
+    {
+        lock (_gate)
+        {
+            _progress = progress ?? _progress;
+            _status.Show(_latest is { StaleReason: { } reason } ? $"the watch is stale: {reason}" : _progress);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _following;
+        _stop.Dispose();
+    }
+
+    /// <summary>Waits for a change, and takes its signal. Returns false if the time is up first.</summary>
+    private async Task<bool> ChangesWithinAsync(TimeSpan time, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(_context.Interrupted, cancellation);
+        limit.CancelAfter(time);
+        try
+        {
+            return await _changes.Reader.WaitToReadAsync(limit.Token) && _changes.Reader.TryRead(out _);
+        }
+        catch (OperationCanceledException) when (!_context.Interrupted.IsCancellationRequested && !cancellation.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Keeps <see cref="_latest"/> current. It waits for the cluster without a limit, because a service may start first.</summary>
+    private async Task FollowAsync(byte[] prefix, WatchOptions options, CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                try
+                {
+                    await using var client = await _context.Until(stop).ConnectToAllAsync();
+                    await foreach (var update in client.WatchAsync(prefix, options, stop)) Take(update);
+                }
+                catch (KvException failure) when (_latest is null && ServiceStatus.IsOutage(failure))
+                {
+                    _status.Say($"waiting for the cluster: {failure.Message}");
+                    await Task.Delay(s_connectPause, stop);
+                }
+            }
+        }
+        catch (Exception failure)
+        {
+            _changes.Writer.Complete(failure);
+        }
+    }
+
+    private void Take(WatchUpdate update)
+    {
+        var before = _latest;
+        _latest = update;
+        if (update.StaleReason != before?.StaleReason)
+        {
+            _context.Say(update.IsStale ? $"kvctl: the watch is stale: {update.StaleReason}" : "kvctl: the watch is current again");
+            ShowProgress(null);
+        }
+
+        if (before is null || update.Events.Any(change => !HaveEqualValues(change.Previous, change.Record))) _changes.Writer.TryWrite(true);
+    }
+}

@@ -1,0 +1,89 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Notation;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Services.Watching;
+
+/// <summary>`watch PREFIX [-- CMD]`: prints records and their changes, or runs a command after changes.</summary>
+internal sealed class WatchCommand : CtlCommand
+{
+    private static readonly WatchOptions s_usual = new();
+
+    private readonly Argument<string> _prefix = Parameters.Operand("PREFIX", "watch the keys with this prefix; '' means all keys");
+    private readonly Option<bool> _key = Parameters.Flag("--key", "watch only the key that equals PREFIX");
+    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
+    private readonly Option<PastRevision?> _from =
+        PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
+
+    private readonly Option<long> _maxMemory = Parameters.Word(
+        "--max-memory", "SIZE", $"fail if the watched records need more memory than this (default: {SizeText.Format(s_usual.MaxBytes)})",
+        "a size such as 512MiB or 2GiB", (string word, out long value) => SizeText.TryParse(word, out value) && value > 0, s_usual.MaxBytes);
+
+    public WatchCommand() : base("watch", "print changes of keys, or run a command after them", "kvctl watch web/")
+    {
+        Arguments.Add(_prefix);
+        foreach (Option option in (Option[])[_key, _keysOnly, _from, _settle, _maxMemory, _keyBase64]) Options.Add(option);
+        Exclusive(_from, _settle);
+        Exclusive(_from, _maxMemory);
+    }
+
+    public override string Details =>
+        "Prints a put for each record, then 'synced', then each put and delete. While it cannot follow the cluster it says 'stale', and it catches up by "
+        + "itself. CMD instead reads all records on standard input, as 'export' prints them: at the start, and after keys or values have changed. "
+        + "Runs never overlap, and a failed run is repeated.";
+
+    public override string ChildUsage => $"[{ChildCommand.Usage}]";
+
+    public override bool IsService => true;
+
+    public override RequestError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
+        ? CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" }
+        : CtlError.Of(failure);
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var (word, isBase64) = (parse.GetRequiredValue(_prefix), parse.GetValue(_keyBase64));
+        var options = new WatchOptions { IsKey = parse.GetValue(_key), KeysOnly = parse.GetValue(_keysOnly), MaxBytes = parse.GetValue(_maxMemory) };
+        var prefix = options.IsKey ? ValueSource.Key(word, isBase64) : ValueSource.Text(word, isBase64);
+        var settle = parse.GetValue(_settle);
+        if (context.Settings.Child is null && settle is not null) throw new UsageException("--settle delays a command: give one after --");
+        if (!options.IsKey && prefix is [.., (byte)'*'] && !context.Settings.Json)
+            context.Say("kvctl: prefixes take no wildcards; this watches only keys that contain the *");
+
+        if (parse.GetValue(_from) is { } from)
+        {
+            if (context.Settings.Child is not null)
+                throw new UsageException("--from prints changes, but a command reads the current records: pipe the output into the command instead");
+            await new EventPrinter(withValues: !options.KeysOnly, context).RunAsync(HistoryOf(prefix, options.IsKey), from);
+            return ExitCode.Done;
+        }
+
+        if (context.Settings.Child is not { } command)
+        {
+            await new EventPrinter(withValues: !options.KeysOnly, context).RunAsync(prefix, options);
+            return ExitCode.Done;
+        }
+
+        using var status = new ServiceStatus(context);
+        await using var watch =
+            new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
+        await new ChangeRunner(command, watch, context).RunAsync();
+        return ExitCode.Done;
+    }
+
+    private KeyRange HistoryOf(byte[] prefix, bool isKey)
+    {
+        if (isKey ? !EtcdKeys.Contains(prefix) : !prefix.AsSpan().StartsWith(EtcdKeys.Prefix)) throw PastRevision.OutsideHistory(_from.Name, prefix);
+        Require.Key(prefix, Outcome.None);
+        return isKey ? KeyRange.OfKey(prefix) : KeyRange.OfPrefix(prefix);
+    }
+}

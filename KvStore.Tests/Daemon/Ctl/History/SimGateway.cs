@@ -1,0 +1,97 @@
+using System.Text;
+using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation;
+
+namespace KvStore.Tests.Daemon.Ctl.History;
+
+/// <summary>Runs the real kvctl against the first node of a simulated cluster. The world runs only while a request waits.</summary>
+internal sealed class SimGateway : IAsyncDisposable
+{
+    private readonly ScriptedNode _node = new();
+    private readonly Lock _gate = new();
+    private readonly SimClock _trueClock;
+
+    public SimGateway(SimCluster cluster)
+    {
+        _trueClock = new SimClock(cluster.World);
+        _node.On(FrameType.Hello, _ => Locked(() => ScriptedReply.Of(FrameType.HelloAck, new HelloAck
+        {
+            Node = 1,
+            ClusterId = cluster.Topology.ClusterId,
+            Features = Features.KnowsIds,
+            TimeMs = cluster[1].TimeMs,
+        }.Encode)));
+        _node.On(FrameType.Topology, body => Locked(() =>
+        {
+            var topology = TopologyReply.Decode(Forward(FrameType.Topology, body).Body);
+            var members = topology.Members.Select(member => member with { Address = _node.Address }).ToList();
+            return ScriptedReply.Of(FrameType.TopologyReply, (topology with { Members = members }).Encode);
+        }));
+        foreach (var type in (FrameType[])[FrameType.Write, FrameType.Get, FrameType.Scan, FrameType.KeyHistory, FrameType.PurgeHistory])
+            _node.On(type, body => Locked(() => Forward(type, body)));
+
+        ScriptedReply Forward(FrameType type, byte[] body)
+        {
+            if (type == FrameType.Write) Interfere();
+            if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
+            var reply = cluster.Await(cluster.Send(1, type, body));
+            return new ScriptedReply(reply.Type, reply.Body);
+        }
+    }
+
+    /// <summary>The right time, whatever the nodes' clocks say. The host of kvctl has it, too.</summary>
+    public long NowMs => _trueClock.WallMs;
+
+    /// <summary>Runs once: while kvctl waits for an answer, or before its first write.</summary>
+    public Action? Meanwhile { get; set; }
+
+    /// <summary>Runs before each write of kvctl, and may answer in the place of the cluster.</summary>
+    public Func<ScriptedReply?>? BeforeWrite { get; set; }
+
+    /// <param name="isTerminal">Whether a user sits there, and answers yes.</param>
+    public async Task<CtlRun> RunAsync(bool isTerminal, params string[] words)
+    {
+        using var output = new MemoryStream();
+        var error = new StringWriter { NewLine = "\n" };
+        var streams = new CtlStreams
+        {
+            Out = output,
+            Error = error,
+            OpenInput = () => Locked(() =>
+            {
+                Interfere();
+                return new MemoryStream(Encoding.UTF8.GetBytes("yes\n"));
+            }),
+            InIsTerminal = isTerminal,
+            OutIsTerminal = isTerminal,
+            ErrorIsTerminal = isTerminal,
+            Environment = _ => null,
+            Time = new SimTime(this),
+        };
+        var code = await CtlMain.RunAsync([.. words, "--endpoints", _node.Address, "--timeout", "60s"], streams, default);
+        return Locked(() => new CtlRun(code, output.ToArray(), error.ToString()));
+    }
+
+    public ValueTask DisposeAsync() => _node.DisposeAsync();
+
+    private void Interfere()
+    {
+        (var action, Meanwhile) = (Meanwhile, null);
+        action?.Invoke();
+    }
+
+    private T Locked<T>(Func<T> work)
+    {
+        lock (_gate) return work();
+    }
+
+    private sealed class SimTime(SimGateway gateway) : TimeProvider
+    {
+        public override TimeZoneInfo LocalTimeZone => TimeZoneInfo.Utc;
+
+        public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(gateway.NowMs);
+    }
+}

@@ -1,0 +1,150 @@
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.History;
+
+/// <summary>Prefixes, checkouts and files as `sync` and `import` really get them.</summary>
+[Parallelizable]
+internal sealed class SourceInputTests
+{
+    private UndoScene _scene = null!;
+    private string _folder = null!;
+    private string _prefix = null!;
+
+    [OneTimeSetUp]
+    public void Start() => _scene = new UndoScene(prefix: "");
+
+    [SetUp]
+    public void Create()
+    {
+        var name = Path.GetRandomFileName();
+        (_folder, _prefix) = (Directory.CreateDirectory(Path.Combine(_scene.Folder, name)).FullName, $"{{{name}}}/");
+    }
+
+    [OneTimeTearDown]
+    public async Task Stop() => await _scene.DisposeAsync();
+
+    [TestCase("mkdir -p a/shared", "submodule update --init")]
+    [TestCase("mkdir -p a/shared; echo gitdir: x > a/shared/.git", "submodule update --init")]
+    [TestCase("rm port; : > .gitkeep", "the source is empty")]
+    [TestCase(
+        "mkdir -p a/shared; : > a/shared/timeout; git init -q; git add .; git update-index --skip-worktree a/shared/timeout; rm -r a",
+        "sparse checkout")]
+    public async Task A_prune_of_an_incomplete_checkout_writes_nothing(string script, string advice)
+    {
+        _scene.Put(_prefix + "a/shared/timeout", "30");
+        Sh($"echo 80 > port; {script}");
+        var run = await SyncAsync("--prune");
+        run.Code.ShouldNotBe(0);
+        run.Error.ShouldContain(advice);
+        (await StoredAsync()).ShouldBe(["a/shared/timeout=30"]);
+    }
+
+    [Test]
+    public async Task A_directory_that_was_emptied_on_purpose_is_pruned()
+    {
+        _scene.Put(_prefix + "old/k", "1");
+        Sh("mkdir old unused; : > old/.gitkeep; printf 80 > port");
+        (await SyncAsync("--prune")).Code.ShouldBe(0);
+        (await StoredAsync()).ShouldBe(["old/.gitkeep=", "port=80"]);
+    }
+
+    [TestCase("sync DIR {shop} --prune", "ends within a name")]
+    [TestCase("sync DIR {shop}", "ends within a name")]
+    [TestCase("sync DIR {etcd} --prune", "ends within a name")]
+    [TestCase("sync DIR shop/\r", "ends within a name")]
+    [TestCase("sync DIR {shop}/*", "leave out the *")]
+    [TestCase("import DIR/k --prefix shop/*", "leave out the *")]
+    [TestCase("history enable shop/*", "leave out the *")]
+    [TestCase("history show --prefix shop/*", "leave out the *")]
+    [TestCase("rollback --prefix shop/* --to 1m", "leave out the *")]
+    public async Task A_prefix_that_is_not_what_it_seems_is_refused(string line, string advice)
+    {
+        Sh("echo 1 > k");
+        var run = await _scene.RunAsync(line.Replace("DIR", _folder, StringComparison.Ordinal).Split(' '));
+        run.Code.ShouldBe(2);
+        run.Error.ShouldContain(advice);
+    }
+
+    [TestCase("sync DIR shop//", "has an empty part")]
+    [TestCase("delete --prefix {shop}", "also covers longer names")]
+    public async Task A_doubtful_prefix_needs_a_yes_on_a_terminal(string line, string warning)
+    {
+        Sh("echo 1 > k");
+        await using var node = ScriptedNode.Whole();
+        var words = line.Replace("DIR", _folder, StringComparison.Ordinal).Split(' ');
+        var run = await CtlRun.AnsweringAsync("no\n", [.. words, "--endpoints", node.Address], []);
+        (run.Code, node.Received.Count).ShouldBe((2, 0));
+        run.Error.ShouldContain(warning);
+    }
+
+    [Test]
+    public async Task Trim_changes_only_text_and_removes_its_byte_order_mark()
+    {
+        Sh(@"printf '\001\002\n' > controls; printf '\377a\n' > latin; printf '\357\273\27725\r\n' > marked; printf '\357\273\2777' > short");
+        (await SyncAsync("--trim")).Code.ShouldBe(0);
+        ((string[])["controls", "latin", "marked", "short"]).Select(name => Convert.ToHexString(_scene.Read(_prefix + name).Value.Span))
+            .ShouldBe(["01020A", "FF610A", "3235", "37"]);
+    }
+
+    [Test]
+    public async Task A_volume_of_Kubernetes_has_one_key_for_each_entry()
+    {
+        _scene.Put(_prefix + "..data/port", "old");
+        Sh("mkdir ..2026_01_05; printf 80 > ..2026_01_05/port; ln -s ..2026_01_05 ..data; ln -s ..data/port port");
+        (await SyncAsync("--prune")).Code.ShouldBe(0);
+        (await StoredAsync()).ShouldBe(["port=80"]);
+    }
+
+    [Test]
+    public async Task Excluded_files_are_neither_stored_nor_pruned_and_a_pointer_of_LFS_gets_a_warning()
+    {
+        _scene.Put(_prefix + "drafts/theirs", "1");
+        Sh("mkdir -p drafts a/drafts; touch drafts/x a/drafts/y a/.z.swp port port~; ln -s user@host.7 .#port");
+        (await SyncAsync()).Error.ShouldContain("--exclude");
+        (await SyncAsync("--prune", "--exclude", "*.swp", "--exclude", "*~", "--exclude", ".#*", "--exclude", "/drafts/")).Code.ShouldBe(0);
+        (await StoredAsync()).ShouldBe(["a/drafts/y=", "drafts/theirs=1", "port="]);
+
+        Sh("rm .#port; echo 'version https://git-lfs.github.com/spec/v1' > model");
+        (await SyncAsync("--plan")).Error.ShouldContain("model' is a pointer of Git LFS");
+    }
+
+    [TestCase("import", "# shop\nexport PORT=8080\n", "--format env")]
+    [TestCase("import", "key,value\nport,8080\n", "CSV")]
+    [TestCase("import", "port: 8080\n", "YAML")]
+    [TestCase("import", "{\"port\":\"8080\"}\n", "jq -c")]
+    [TestCase("import --plan", "PORT=8080\n", "--format env")]
+    [TestCase("import --format env", "{\"key\":\"k\",\"value\":\"v\"}\n", "without --format")]
+    [TestCase("sync", "key;value\r\nport;8080\r\n", "CSV")]
+    [TestCase("sync", "---\nport: 8080\n", "YAML")]
+    [TestCase("sync", "{\n  \"port\": 8080\n}\n", "jq -c")]
+    [TestCase("sync", "[mail]\nport = 25\n", "INI")]
+    public async Task A_file_of_another_format_is_named(string command, string text, string advice)
+    {
+        var file = Path.Combine(_folder, "settings");
+        await File.WriteAllTextAsync(file, text);
+        var run = await _scene.RunAsync([.. command.Split(' '), file, .. command == "sync" ? [_prefix] : (string[])["--prefix", _prefix]]);
+        run.Code.ShouldBe(1);
+        run.Error.ShouldContain(advice);
+    }
+
+    [Test]
+    public async Task An_env_file_can_come_through_a_pipe()
+    {
+        await using var node = ScriptedNode.Whole();
+        var run = await CtlRun.OfAsync(["sync", "-", "{shop}/", "--endpoints", node.Address, "--timeout", "30s"], [], "PORT=80\n"u8.ToArray());
+        run.Out.ShouldStartWith("add     {shop}/PORT");
+    }
+
+    private void Sh(string script)
+    {
+        if (script.Contains("git ", StringComparison.Ordinal) && !Chaos.Nodes.SystemTool.Exists("git")) Assert.Ignore("git is not installed");
+        new ProcessRunner("sh", ["-ec", script]) { Directory = _folder }.Output();
+    }
+
+    private Task<CtlRun> SyncAsync(params string[] options) => _scene.RunAsync(["sync", _folder, _prefix, .. options]);
+
+    private async Task<IEnumerable<string>> StoredAsync() => (await _scene.RunAsync("scan", _prefix, "--quorum")).Out
+        .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line[_prefix.Length..].Replace('\t', '='));
+}

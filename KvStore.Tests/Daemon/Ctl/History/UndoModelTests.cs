@@ -1,0 +1,18 @@
+using KvStore.Tests.Simulation.Runs;
+using NUnit.Framework;
+
+namespace KvStore.Tests.Daemon.Ctl.History;
+
+/// <summary>
+/// rollback, restore, sync and import among expiries, leases, concurrent writers, late merges and clock jumps.
+/// KVD_SIM_SEEDS and KVD_SIM_FIRST choose other seeds.
+/// </summary>
+internal sealed class UndoModelTests
+{
+    [Test]
+    [Slow]
+    public void Only_planned_keys_change_and_status_0_means_the_wanted_state() => _ = SeededRuns.Check(
+        nameof(UndoModelTests), defaultSeeds: 30, (seed, count) => UndoRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
+        "rollback done", "rollback failed", "rollback done after a jump", "rollback failed after a jump", "restore done",
+        "restore failed", "sync done", "sync failed", "import done", "merges", "concurrent writes", "skipped keys");
+}

@@ -1,0 +1,120 @@
+using System.Text;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.History;
+
+/// <summary>A simulated cluster with the history of a prefix, and what can happen to it.</summary>
+internal sealed class UndoScene : IAsyncDisposable
+{
+    public const long HourMs = 3_600_000;
+
+    private ulong _leases;
+
+    public UndoScene(string prefix = "{shop}/", ulong seed = 1, NodeOptions? options = null)
+    {
+        Cluster = new SimCluster(seed, 3, 16, options ?? SimCluster.SmallOptions).Led();
+        Gateway = new SimGateway(Cluster);
+        for (var node = 1; node <= 3; node++) Cluster.ClockOf(node).KernelId = 1;
+        Wait(3_000);
+        if (prefix != "") Enable(prefix);
+    }
+
+    public SimCluster Cluster { get; }
+
+    public SimGateway Gateway { get; }
+
+    public string Folder { get; } = Directory.CreateTempSubdirectory("kvd-undo-").FullName;
+
+    /// <summary>The time by which records expire.</summary>
+    public ulong LogMs => Cluster.Running.Max(node => node.TimeMs);
+
+    public void Enable(string prefix)
+    {
+        Cluster.BodyOf(Cluster.SendChange(1, new ChangeRequest.EnableHistory(Encoding.UTF8.GetBytes(prefix))));
+        Wait(1_000);
+    }
+
+    public void Wait(long ms) => Cluster.World.RunFor(ms * 1_000_000);
+
+    /// <summary>Returns a time, as a user would type it, that is clearly between the changes before and after.</summary>
+    public string Mark()
+    {
+        Wait(300);
+        var time = DocumentWriter.MomentText(Gateway.NowMs);
+        Wait(300);
+        return time;
+    }
+
+    public void Put(string key, string value, ulong ttlMs = 0) => Write(WriteOperation.Put(key, value) with { TtlMs = ttlMs });
+
+    public void Lock(string key) => Write(
+        WriteOperation.Grant(Encoding.UTF8.GetBytes(key), ++_leases, TimeSpan.FromHours(1)),
+        WriteOperation.Put(key, "holder") with { Lease = _leases });
+
+    public void Write(params WriteOperation[] operations) =>
+        Cluster.BodyOf(Cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations)));
+
+    /// <summary>Logs an entry in a key's partition. After a jump, that can advance its log time and expire records.</summary>
+    public void Touch(string key) => Cluster.Await(Cluster.Put(1, key, "", condition: WriteCondition.IfVersion(1, 1)));
+
+    public ReadResult Read(string key) => GetReply.DecodeSingle(Cluster.BodyOf(Cluster.Get(1, key)));
+
+    public string? ValueOf(string key) => Read(key) is { Found: true } read ? read.ValueText : null;
+
+    /// <summary>Sets all clocks, one after the other as time services do.</summary>
+    public void SetClocks(long aheadMs)
+    {
+        for (var node = 1; node <= 3; node++)
+        {
+            Cluster.ClockOf(node).WallOffsetMs = aheadMs;
+            Wait(400);
+        }
+
+        Wait(4_000);
+    }
+
+    /// <summary>Sets all clocks while the nodes are down.</summary>
+    /// <param name="reboots">Whether the hosts restart, too.</param>
+    public void Restart(long aheadMs, bool reboots, long downMs = 1)
+    {
+        for (var node = 1; node <= 3; node++)
+        {
+            Cluster.Crash(node);
+            Cluster.ClockOf(node).WallOffsetMs = aheadMs;
+            if (reboots) Cluster.ClockOf(node).KernelId++;
+        }
+
+        Wait(downMs);
+        for (var node = 1; node <= 3; node++) Cluster.Restart(node);
+        Cluster.Led(thenForNs: 3_000_000_000);
+    }
+
+    /// <summary>A node that is cut off acknowledges a write. It is merged after an action.</summary>
+    public void MergeLate(string key, string value, Action meanwhile)
+    {
+        Wait(500);
+        foreach (var other in (ushort[])[1, 2]) Cluster.Network.Cut(new NodeId(3), new NodeId(other));
+        Wait(4_000);
+        Cluster.BodyOf(Cluster.Put(3, key, value, WriteMode.Fast));
+        meanwhile();
+        Wait(2_000);
+        Cluster.Network.Heal();
+        Wait(5_000);
+        ValueOf(key).ShouldBe(value, Cluster.Told);
+    }
+
+    public Task<CtlRun> RunAsync(params string[] words) => Gateway.RunAsync(isTerminal: false, words);
+
+    public async ValueTask DisposeAsync()
+    {
+        await Gateway.DisposeAsync();
+        Cluster.Dispose();
+        Directory.Delete(Folder, recursive: true);
+    }
+}
