@@ -7,7 +7,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
-using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

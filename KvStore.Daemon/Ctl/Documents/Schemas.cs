@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Ctl.Data.Documents;
+using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.History.Documents;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Tokens.Documents;

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;

@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Protocol.Links;
 using NUnit.Framework;
 using Shouldly;

@@ -7,7 +7,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Data.Input;
-using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;

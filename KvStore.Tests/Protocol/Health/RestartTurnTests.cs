@@ -1,5 +1,5 @@
 using KvStore.Core.Node.Cluster.Health;
-using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;

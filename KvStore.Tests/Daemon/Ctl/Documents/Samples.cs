@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;

@@ -1,0 +1,49 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
+using KvStore.Daemon.Ctl.Diagnose.Documents;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+
+namespace KvStore.Daemon.Ctl.Diagnose;
+
+/// <summary>`doctor`: reports risks to the cluster and to the local node.</summary>
+internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host and the cluster for risks", "kvctl doctor")
+{
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var host = HostFacts.Read();
+        var findings = Diagnosis.Of(host).ToList();
+        var seen = "";
+        try
+        {
+            await using var client = await context.ConnectAsync();
+            var cluster = await ClusterSurvey.AskAsync(client, context);
+            findings.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
+            var regrouping = await LayoutDiagnosis.AskRegroupingAsync(client, cluster.Topology, context.Interrupted);
+            if (regrouping is not null) findings.Add(regrouping);
+
+            // Only operators may see the tokens.
+            if (context.Settings.Endpoints.All(NodeAddress.IsPath))
+            {
+                findings.AddRange(Diagnosis.Of(await client.Admin.TokensAsync(cancellation: context.Interrupted)));
+                if (Environment.IsPrivilegedProcess && host.SecretPath is { } secret && client.Credentials is { } own)
+                    findings.AddRange(Diagnosis.OfSecret(secret, own.Cluster));
+            }
+
+            seen = $"{cluster.Members.Count} nodes";
+        }
+        catch (KvException e) when (findings.Count > 0 && !context.Interrupted.IsCancellationRequested)
+        {
+            // A problem of this host may be the cause.
+            findings.Add(new DoctorFinding($"Cannot get the cluster's status: {e.Message}", e.Advice));
+        }
+
+        var summary = host.HasService
+            ? $"{seen} and this host are healthy"
+            : $"{seen} are healthy. This host was not checked, because kvd is not installed here";
+        context.Print(DoctorDocument.Json(findings), DoctorDocument.Text(findings, summary));
+        return findings.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+    }
+}

@@ -1,0 +1,53 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Diagnose;
+
+/// <summary>`du [PREFIX]`: shows the keys and bytes of each folder, and the largest keys.</summary>
+internal sealed class DuCommand : CtlCommand
+{
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "count only the keys with this prefix");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+
+    private readonly Option<string> _separator = Parameters.Word<string>(
+        "--separator", "TEXT", "what ends the name of a folder, such as : (default: /)",
+        $"a text of 1 to {SizesRequest.MaxSeparatorBytes} bytes",
+        (word, out text) => RawArguments.ToBytes(text = word).Length is > 0 and <= SizesRequest.MaxSeparatorBytes,
+        otherwise: "/");
+
+    private readonly Option<long?> _limit =
+        Parameters.Number("--limit", "N", $"list the N largest folders (default: {SizeSurvey.DefaultFolders})", 1, SizeSurvey.MaxFolders);
+
+    public DuCommand() : base("du", "show the largest folders and keys", "kvctl du shop/")
+    {
+        Arguments.Add(_prefix);
+        Options.Add(_limit);
+        Options.Add(_separator);
+        Options.Add(_keyBase64);
+    }
+
+    public override string Details =>
+        "A folder ends with the first separator after PREFIX. Only --json prints very long names in full. "
+        + "A size is that of the keys and values of live records, once and without compression or history. "
+        + "The primaries read all these records, and send only counts. A token must allow a scan of PREFIX.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        await using var client = await context.ConnectToAllAsync();
+        var topology = client.KnownTopology!;
+        var survey = await SizeSurvey.RunAsync(
+            topology.Level, topology.PartitionCount, prefix, (int)(parse.GetValue(_limit) ?? SizeSurvey.DefaultFolders),
+            request => client.AskAsync(
+                new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Sizes, request.Encode, isRepeatable: true), SizesReply.Decode,
+                default, context.Interrupted).AsTask(),
+            RawArguments.ToBytes(parse.GetValue(_separator)!));
+        context.Print(SizesDocument.Json(survey), SizesDocument.Text(survey));
+        return ExitCode.Done;
+    }
+}

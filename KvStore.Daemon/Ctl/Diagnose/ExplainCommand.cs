@@ -1,0 +1,36 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Diagnose.Documents;
+using KvStore.Protocol.Client;
+
+namespace KvStore.Daemon.Ctl.Diagnose;
+
+/// <summary>`explain KEY`: shows the key's partition, the state of its replicas, and which requests would succeed now.</summary>
+internal sealed class ExplainCommand : CtlCommand
+{
+    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key; it need not exist");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+
+    public ExplainCommand() : base("explain", "show a key's partition and its replicas' state", "kvctl explain user/42")
+    {
+        Arguments.Add(_key);
+        Options.Add(_keyBase64);
+    }
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        try
+        {
+            await using var client = await context.ConnectAsync();
+            var reply = await client.Admin.ExplainAsync(key, cancellation: context.Interrupted);
+            context.Print(ExplainDocument.Json(key, reply), ExplainDocument.Text(key, reply));
+            return ExitCode.Done;
+        }
+        catch (KvException e)
+        {
+            return context.Fail(CtlError.Of(e), key);
+        }
+    }
+}
