@@ -4,7 +4,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Commands;

@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 
 namespace KvStore.Daemon.Commands;
 

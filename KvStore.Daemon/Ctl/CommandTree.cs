@@ -1,19 +1,19 @@
 using System.CommandLine;
 using System.CommandLine.Help;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup;
 using KvStore.Daemon.Ctl.Cluster;
 using KvStore.Daemon.Ctl.Cluster.Operations;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Commands.Tool;
 using KvStore.Daemon.Ctl.Data;
 using KvStore.Daemon.Ctl.Diagnose;
-using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.History;
 using KvStore.Daemon.Ctl.Services;
 using KvStore.Daemon.Ctl.Services.Exec;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Tokens;
+using KvStore.Daemon.Ctl.Tool;
 
 namespace KvStore.Daemon.Ctl;
 

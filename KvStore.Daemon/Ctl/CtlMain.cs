@@ -2,11 +2,11 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.Text;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Help;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 

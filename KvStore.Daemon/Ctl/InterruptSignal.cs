@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Children;
 
 namespace KvStore.Daemon.Ctl;
 

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Output;
 
 namespace KvStore.Daemon.Ctl;
 

@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Ctl.Framework.Help;
 
 namespace KvStore.Tests.Docs;
 

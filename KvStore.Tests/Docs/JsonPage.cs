@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Tests.Docs;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests;

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Daemon.Ctl.History;
-using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes.Api;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Membership.Legacy;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -4,7 +4,6 @@ using System.Text.Json;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;

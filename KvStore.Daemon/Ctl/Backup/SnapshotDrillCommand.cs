@@ -1,7 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Restoring;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 
 namespace KvStore.Daemon.Ctl.Backup;
 

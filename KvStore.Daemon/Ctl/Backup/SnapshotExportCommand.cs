@@ -1,8 +1,8 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Restoring;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Documents;
 
 namespace KvStore.Daemon.Ctl.Backup;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Restoring;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;

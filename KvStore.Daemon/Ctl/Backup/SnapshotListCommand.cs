@@ -1,9 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 
 namespace KvStore.Daemon.Ctl.Backup;
 

@@ -1,9 +1,9 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 

@@ -1,11 +1,10 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Queries;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Cluster.Operations;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;

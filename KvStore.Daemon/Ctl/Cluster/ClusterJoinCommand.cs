@@ -1,9 +1,9 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Input;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Ctl.Shared.Documents;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

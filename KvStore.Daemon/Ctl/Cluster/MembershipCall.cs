@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Ctl.Cluster.Operations;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Cluster;

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Wire;

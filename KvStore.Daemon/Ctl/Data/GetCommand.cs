@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Data.Queries;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -1,8 +1,7 @@
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Shared.Documents;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

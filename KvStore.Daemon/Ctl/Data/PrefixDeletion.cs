@@ -1,7 +1,6 @@
 using KvStore.Daemon.Ctl.Data.Documents;
-using KvStore.Daemon.Ctl.Input;
-using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,8 +1,8 @@
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
-using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

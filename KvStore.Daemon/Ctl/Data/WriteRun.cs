@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Data.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

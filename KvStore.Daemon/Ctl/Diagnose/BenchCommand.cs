@@ -1,10 +1,10 @@
 using System.CommandLine;
 using System.Globalization;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Load;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;

@@ -1,9 +1,9 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
-using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Help;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Diagnose;

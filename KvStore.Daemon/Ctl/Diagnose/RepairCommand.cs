@@ -1,11 +1,11 @@
 using System.CommandLine;
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Queries;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

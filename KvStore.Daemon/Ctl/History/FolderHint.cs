@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

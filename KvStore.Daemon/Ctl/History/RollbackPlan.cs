@@ -1,5 +1,5 @@
-using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

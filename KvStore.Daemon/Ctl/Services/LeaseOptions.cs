@@ -1,5 +1,5 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Wire;
 

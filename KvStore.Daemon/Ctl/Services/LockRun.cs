@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;

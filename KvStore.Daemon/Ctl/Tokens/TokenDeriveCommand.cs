@@ -1,7 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;

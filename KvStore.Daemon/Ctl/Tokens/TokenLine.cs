@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

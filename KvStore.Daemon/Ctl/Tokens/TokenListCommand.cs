@@ -1,6 +1,6 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Protocol.Health;
 

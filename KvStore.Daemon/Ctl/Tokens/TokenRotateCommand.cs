@@ -1,7 +1,7 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

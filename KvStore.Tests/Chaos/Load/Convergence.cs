@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 

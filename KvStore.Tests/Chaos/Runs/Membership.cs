@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using NUnit.Framework;
 using Shouldly;

@@ -5,7 +5,6 @@ using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands;
-using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Links;
 using KvStore.Tests.Processes;

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Commands;
-using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Help;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 
 namespace KvStore.Tests.Daemon.Ctl;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

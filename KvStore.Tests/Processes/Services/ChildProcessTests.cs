@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Children;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.BackgroundProcess;

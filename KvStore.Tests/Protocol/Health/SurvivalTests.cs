@@ -1,5 +1,5 @@
 using KvStore.Core.Primitives;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;

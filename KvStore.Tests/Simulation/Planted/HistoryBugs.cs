@@ -26,7 +26,7 @@ internal static class HistoryBugs
             "history-skips-merges", "a merge is recorded", "KvStore.Core/Node/FastWrites/StateMachine/MergeRecords.cs",
             "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.History.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
         Undo(
-            "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Queries/HistoryPoint.cs",
+            "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Shared/Queries/HistoryPoint.cs",
             "change.EarliestMs <= LatestMs", "false"),
         Undo(
             "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Backup/Restoring/PrefixRestore.cs",

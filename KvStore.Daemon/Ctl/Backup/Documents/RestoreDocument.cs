@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 

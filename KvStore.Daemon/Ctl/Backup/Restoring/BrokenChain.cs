@@ -1,5 +1,5 @@
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,9 +1,9 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Queries;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;

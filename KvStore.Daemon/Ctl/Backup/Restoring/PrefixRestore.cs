@@ -1,11 +1,10 @@
 using System.Collections.Concurrent;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Input;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Plans;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Documents;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;

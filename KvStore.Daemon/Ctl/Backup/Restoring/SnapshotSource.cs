@@ -1,10 +1,9 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

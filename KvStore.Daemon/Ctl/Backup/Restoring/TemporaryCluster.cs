@@ -3,7 +3,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

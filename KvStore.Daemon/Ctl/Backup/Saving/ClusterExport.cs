@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;

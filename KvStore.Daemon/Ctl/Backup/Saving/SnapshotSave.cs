@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

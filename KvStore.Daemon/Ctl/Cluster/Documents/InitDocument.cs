@@ -1,6 +1,6 @@
 using System.Globalization;
 using KvStore.Daemon.Ctl.Cluster.Legacy;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 

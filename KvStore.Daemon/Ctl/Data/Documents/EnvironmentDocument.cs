@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Unicode;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

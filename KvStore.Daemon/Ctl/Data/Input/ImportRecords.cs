@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;

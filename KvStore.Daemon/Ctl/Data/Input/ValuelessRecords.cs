@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Data.Input;

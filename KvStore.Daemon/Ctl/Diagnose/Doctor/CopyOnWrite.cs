@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;

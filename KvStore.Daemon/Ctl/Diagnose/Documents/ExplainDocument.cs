@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Health;

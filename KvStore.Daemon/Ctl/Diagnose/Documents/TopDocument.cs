@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Live;
+using KvStore.Daemon.Ctl.Shared.Live;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 

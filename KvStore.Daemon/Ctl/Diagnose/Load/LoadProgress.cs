@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Load;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Framework.Output;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 

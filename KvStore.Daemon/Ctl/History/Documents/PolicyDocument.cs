@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
 

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;

@@ -1,5 +1,5 @@
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

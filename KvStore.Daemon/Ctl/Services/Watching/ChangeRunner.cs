@@ -1,6 +1,6 @@
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using Records = System.Collections.Generic.IReadOnlyDictionary<System.ReadOnlyMemory<byte>, KvStore.Protocol.Messages.ScanRecord>;

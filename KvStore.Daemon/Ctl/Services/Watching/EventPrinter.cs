@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

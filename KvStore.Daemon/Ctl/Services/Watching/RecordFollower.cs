@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Threading.Channels;
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

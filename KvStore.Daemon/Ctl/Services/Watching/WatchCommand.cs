@@ -1,7 +1,7 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;

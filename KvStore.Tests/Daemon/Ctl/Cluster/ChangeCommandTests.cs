@@ -1,12 +1,12 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Cluster.Operations;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Daemon.Ctl.Output;
+using KvStore.Tests.Daemon.Ctl.Framework;
 using NUnit.Framework;
 using Shouldly;
 

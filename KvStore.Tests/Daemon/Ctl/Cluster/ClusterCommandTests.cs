@@ -1,6 +1,6 @@
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;

@@ -1,10 +1,10 @@
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Daemon.Ctl.Output;
+using KvStore.Tests.Daemon.Ctl.Framework;
 using NUnit.Framework;
 using Shouldly;
 

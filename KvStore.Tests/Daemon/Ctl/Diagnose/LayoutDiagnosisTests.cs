@@ -1,6 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

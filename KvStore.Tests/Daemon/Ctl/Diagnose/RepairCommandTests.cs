@@ -1,8 +1,8 @@
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Daemon.Ctl.Output;
+using KvStore.Tests.Daemon.Ctl.Framework;
 using NUnit.Framework;
 using Shouldly;
 

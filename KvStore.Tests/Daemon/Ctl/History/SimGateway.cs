@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;

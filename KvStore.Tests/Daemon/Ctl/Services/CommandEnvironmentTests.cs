@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;

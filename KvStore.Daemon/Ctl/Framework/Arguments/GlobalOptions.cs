@@ -1,0 +1,180 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Input;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Framework.Arguments;
+
+/// <summary>The options that every command takes, before or after its name.</summary>
+internal sealed class GlobalOptions
+{
+    public const string ConsistencyVariable = "KVCTL_CONSISTENCY";
+    public const string NoColorVariable = "NO_COLOR";
+
+    private const string Default = "default";
+
+    private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Option<string?> _endpoints = Parameters.Text(
+        "--endpoints", "H:P[,H:P...]",
+        $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
+        + "and also accepts a kvd:// connection string. Commands that only the local node runs ignore the variable");
+
+    private readonly Option<string?> _tokenFile = Parameters.Text(
+        "--token-file", "FILE",
+        $"a file with a connection string (env {ConnectionSource.TokenFileVariable}; in a systemd unit, the credential named kvd)");
+
+    private readonly Option<bool> _json = Parameters.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
+
+    private readonly Option<TimeSpan?> _timeout = Parameters.Duration("--timeout", "deadline of each request, also enforced by the servers (default 5s)");
+
+    private readonly Option<string?> _consistency = Parameters.Text(
+        "--consistency", "fast|strong",
+        $"defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; unset: --strong and --local (env {ConsistencyVariable})");
+
+    private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
+
+    /// <summary>Only some commands support this option, but it may precede their name.</summary>
+    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show the latency breakdown of a put, get, delete or add");
+
+    public void AddTo(Command root)
+    {
+        _consistency.CompletionSources.Add("fast", "strong");
+        foreach (Option option in (Option[])[_endpoints, _tokenFile, _json, _timeout, _consistency, _noColor])
+        {
+            option.Recursive = true;
+            root.Options.Add(option);
+        }
+
+        root.Options.Add(Trace);
+    }
+
+    /// <summary>The settings of one invocation: option, else environment, else default.</summary>
+    /// <param name="parse">The command line.</param>
+    /// <param name="environment">Gives the value of a variable.</param>
+    /// <param name="isForOwnNode">The environment then does not say which node to ask.</param>
+    /// <exception cref="UsageException">An option or a variable has a value that is invalid.</exception>
+    public Settings Read(ParseResult parse, Func<string, string?> environment, bool isForOwnNode)
+    {
+        var (endpoints, tokenFile) = (parse.GetValue(_endpoints), parse.GetValue(_tokenFile));
+        var cluster = FindCluster(isForOwnNode ? _ => null : environment, endpoints, tokenFile);
+        var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
+        if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
+        var isNamed = (endpoints ?? tokenFile) is not null;
+        return new Settings
+        {
+            Endpoints = cluster is null ? [isForOwnNode ? OwnNode.Socket() : OwnNode.Endpoint()] : [.. cluster.Endpoints],
+            Credentials = cluster?.Credentials,
+            Json = parse.GetValue(_json),
+            Timeout = parse.GetValue(_timeout) ?? s_defaultTimeout,
+            Write = consistency == "fast" ? WriteMode.Fast : WriteMode.Strong,
+            Read = consistency == "strong" ? ReadConsistency.Quorum : ReadConsistency.Local,
+            IsTimeoutGiven = parse.GetValue(_timeout) is not null,
+            Trace = parse.GetValue(Trace),
+            NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
+            Inherited = [.. VariablesFor(endpoints, tokenFile)],
+            EmptyVariable = isForOwnNode || isNamed ? null : EmptyVariableOf(environment),
+            IgnoredVariable = isForOwnNode && !isNamed ? OtherClusterVariableOf(environment) : null,
+        };
+    }
+
+    public static void WarnOfFallback(CtlContext context)
+    {
+        if (context.Settings.EmptyVariable is not { } name) return;
+        var used = string.Join(',', context.Settings.Endpoints);
+        context.Say($"kvctl: {name} is empty, so kvctl uses the cluster at {used}. If you mean that, unset {name}");
+    }
+
+    /// <summary>It never repeats the variable's value, which may be a connection string.</summary>
+    public static void WarnOfIgnoredVariable(CtlContext context)
+    {
+        if (context.Settings.IgnoredVariable is not { } name) return;
+        context.Say(
+            $"kvctl: this command ignores {name}, and asks the local node at {context.Settings.Endpoints[0]}. "
+            + "--endpoints names another socket");
+    }
+
+    private static string? OtherClusterVariableOf(Func<string, string?> environment) =>
+        (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
+        {
+            ({ Length: > 0 } named, _) => named == OwnNode.Socket() ? null : ConnectionSource.EndpointsVariable,
+            (_, { Length: > 0 }) => ConnectionSource.TokenFileVariable,
+            _ => null,
+        };
+
+    private static string? EmptyVariableOf(Func<string, string?> environment) =>
+        (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
+        {
+            ("", _) => ConnectionSource.EndpointsVariable,
+            (null, "") => ConnectionSource.TokenFileVariable,
+            _ => null,
+        };
+
+    private static KvClientOptions? FindCluster(Func<string, string?> environment, string? endpoints, string? tokenFile)
+    {
+        try
+        {
+            return ConnectionSource.Find(environment, endpoints, tokenFile);
+        }
+        catch (FormatException wrong)
+        {
+            throw new UsageException(wrong.Message);
+        }
+    }
+
+    /// <summary>Paths become absolute, because a child may change its directory.</summary>
+    private static IEnumerable<(string Name, string? Value)> VariablesFor(string? endpoints, string? tokenFile)
+    {
+        if (tokenFile is not null) yield return (ConnectionSource.TokenFileVariable, Path.GetFullPath(tokenFile));
+        if (endpoints is not null && EndpointText.Parse(endpoints, out _) is { } addresses)
+            endpoints = string.Join(',', addresses.Select(one => NodeAddress.IsPath(one) ? Path.GetFullPath(one) : one));
+
+        // An inherited KVCTL_ENDPOINTS would override the token file in the child.
+        if (endpoints is not null || tokenFile is not null) yield return (ConnectionSource.EndpointsVariable, endpoints);
+    }
+
+    private static (string Value, string Source) Pick(string? option, string optionName, string variable, Func<string, string?> environment)
+    {
+        if (option is not null) return (option, optionName);
+        return environment(variable) is { Length: > 0 } fromVariable ? (fromVariable, variable) : ("", Default);
+    }
+
+    internal sealed record Settings
+    {
+        public required string[] Endpoints { get; init; }
+
+        public Credentials? Credentials { get; init; }
+
+        public required bool Json { get; init; }
+
+        public required TimeSpan Timeout { get; init; }
+
+        /// <summary>How writes are made unless the command's own options say otherwise.</summary>
+        public required WriteMode Write { get; init; }
+
+        /// <summary>The same for reads.</summary>
+        public required ReadConsistency Read { get; init; }
+
+        /// <summary>Whether <see cref="Timeout"/> is what the user wants, and not the default.</summary>
+        public required bool IsTimeoutGiven { get; init; }
+
+        /// <summary>Whether --trace was given.</summary>
+        public required bool Trace { get; init; }
+
+        public required bool NoColor { get; init; }
+
+        /// <summary>The command after `--`, whose program exists. Null if none was given.</summary>
+        public ChildCommand? Child { get; init; }
+
+        /// <summary>The variables that make a kvctl inside <see cref="Child"/> use this cluster. Null unsets.</summary>
+        public IReadOnlyList<(string Name, string? Value)> Inherited { get; init; } = [];
+
+        /// <summary>The variable that would have named the cluster, if it is set but empty.</summary>
+        public string? EmptyVariable { get; init; }
+
+        /// <summary>The variable that names a cluster, if the command asks the local node all the same.</summary>
+        public string? IgnoredVariable { get; init; }
+    }
+}

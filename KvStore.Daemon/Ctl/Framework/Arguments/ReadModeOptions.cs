@@ -1,0 +1,30 @@
+using System.CommandLine;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Framework.Arguments;
+
+/// <summary>--quorum, --local and --nearest, which all reading commands share.</summary>
+internal sealed class ReadModeOptions
+{
+    public Option<bool> Quorum { get; } = Parameters.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
+
+    public Option<bool> Local { get; } =
+        Parameters.Flag("--local", "read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)");
+
+    public Option<bool> Nearest { get; } = Parameters.Flag("--nearest", "read from any replica: cheapest, but may be stale");
+
+    public Option[] All => [Quorum, Local, Nearest];
+
+    /// <summary>Returns the warning for a read that got a weaker consistency than requested, or null.</summary>
+    public static string? Warning(ReadConsistency requested, ReadConsistency achieved, ulong? stalenessMs) =>
+        requested != ReadConsistency.Local || achieved != ReadConsistency.Nearest ? null
+        : stalenessMs is { } ms ? $"the primary cannot be reached, so another replica answered: writes of the last {ms} ms may be missing"
+        : "the primary cannot be reached, so another replica answered: its data may be stale";
+
+    public ReadConsistency Consistency(ParseResult parse, ReadConsistency otherwise)
+    {
+        if (parse.GetValue(Quorum)) return ReadConsistency.Quorum;
+        if (parse.GetValue(Nearest)) return ReadConsistency.Nearest;
+        return parse.GetValue(Local) ? ReadConsistency.Local : otherwise;
+    }
+}

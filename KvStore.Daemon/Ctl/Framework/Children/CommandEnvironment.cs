@@ -1,0 +1,104 @@
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Framework.Children;
+
+/// <summary>Turns the records under some prefixes into the variables of a command. A later prefix wins.</summary>
+/// <param name="allowed">The names of --allow.</param>
+internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<string> allowed, bool mapsNames)
+{
+    /// <summary>Half of what Linux usually gives to arguments and variables together, so that a restart cannot fail for lack of room.</summary>
+    public const int MaxBytes = 1 << 20;
+
+    /// <summary>The limit of Linux for one NAME=VALUE with its NUL (MAX_ARG_STRLEN).</summary>
+    private const int MaxVariableBytes = 128 << 10;
+
+    /// <summary>
+    /// With these, the right to write a key would be the right to run code on the host, or to redirect its secrets. A last * stands for any ending.
+    /// </summary>
+    private static readonly string[] s_reserved =
+    [
+        // The C library and OpenSSL.
+        "LD_*", "GLIBC_TUNABLES", "GCONV_PATH", "LOCPATH", "NLSPATH", "HOSTALIASES", "LOCALDOMAIN", "RES_OPTIONS", "OPENSSL_*", "SSL_CERT_*", "SSLKEYLOGFILE",
+
+        // Shells, and where programs look for others.
+        "PATH", "HOME", "TMPDIR", "XDG_*", "SHELL", "SHELLOPTS", "BASHOPTS", "BASH_*", "ENV", "IFS", "CDPATH", "PS4", "PROMPT_COMMAND", "ZDOTDIR",
+        "GIT_SSH*", "GIT_CONFIG*", "GIT_EXEC_PATH",
+
+        // Language runtimes.
+        "PYTHON*", "PERL5*", "PERLLIB", "RUBYOPT", "RUBYLIB", "GEM_*", "NODE_OPTIONS", "NODE_PATH", "NODE_EXTRA_CA_CERTS", "PHPRC", "PHP_INI_SCAN_DIR",
+        "LUA_*", "CLASSPATH", "JAVA_HOME", "JAVA_OPTS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS",
+        "DOTNET_*", "COMPlus_*", "CORECLR_*", "ASPNETCORE_HOSTINGSTARTUPASSEMBLIES",
+
+        // systemd and kvctl.
+        "CREDENTIALS_DIRECTORY", "NOTIFY_SOCKET", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES", "KVCTL_*",
+    ];
+
+    /// <summary>Common settings that match a reserved pattern, but load nothing.</summary>
+    private static readonly string[] s_harmless = ["DOTNET_ENVIRONMENT", "PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE"];
+
+    public IReadOnlyList<byte[]> Prefixes => prefixes;
+
+    /// <summary>Names all reserved variables, and the options that allow them. Null if there is none.</summary>
+    public static KvException? RefusalOfReserved(IEnumerable<string> names)
+    {
+        var reserved = names.Where(IsReserved).ToList();
+        if (reserved.Count == 0) return null;
+        var message = $"{Spoken.And(reserved)} can make a program run other code or trust other servers";
+        var options = string.Join(' ', reserved.Select(name => $"--allow {name}"));
+        return new KvException(KvError.InvalidRequest, message)
+        {
+            Advice = $"delete such keys, or give {options} if you trust every writer of the prefix",
+        };
+    }
+
+    /// <summary>Leaves out folders, and the records of a subfolder that is itself one of the prefixes.</summary>
+    public ScanRecord[] Select(byte[] prefix, IEnumerable<ScanRecord> records) =>
+    [
+        .. records.Where(record => !VariableNames.IsFolder(record, prefix) && !prefixes.Any(
+            other => other.Length > prefix.Length && other[^1] == '/' && record.Key.Span.StartsWith(other))),
+    ];
+
+    /// <param name="records">Those of each prefix.</param>
+    /// <returns>In the order of names. The values are as <see cref="RawArguments.Decode"/> gives them.</returns>
+    /// <exception cref="KvException">A record cannot or may not be a variable.</exception>
+    public List<(string Name, string Value)> Of(IEnumerable<IEnumerable<ScanRecord>> records)
+    {
+        var (variables, total) = (new SortedDictionary<string, string>(StringComparer.Ordinal), 0);
+        foreach (var (prefix, ofPrefix) in prefixes.Zip(records))
+        {
+            var names = new VariableNames(prefix, mapsNames);
+            foreach (var record in ofPrefix)
+            {
+                if (names.Add(record) is not { } name) continue;
+                var bytes = name.Length + record.Value.Length + "=\0".Length;
+                total += bytes;
+                RequireRoom(record, bytes, total);
+                variables[name] = RawArguments.Decode(record.Value.Span);
+            }
+        }
+
+        if (RefusalOfReserved(variables.Keys.Except(allowed)) is { } refusal) throw refusal;
+        return [.. variables.Select(variable => (variable.Key, variable.Value))];
+    }
+
+    private static void RequireRoom(in ScanRecord record, int bytes, int totalBytes)
+    {
+        if (bytes > MaxVariableBytes)
+        {
+            throw VariableNames.Refusal(
+                record, $"a variable has at most {MaxVariableBytes >> 10} KiB",
+                "move the key, and read it with 'kvctl get'");
+        }
+
+        if (totalBytes <= MaxBytes) return;
+        throw VariableNames.Refusal(
+            record, $"with it, the variables have more than {MaxBytes >> 20} MiB",
+            "use a prefix that holds only variables");
+    }
+
+    private static bool IsReserved(string name) => !s_harmless.Contains(name)
+        && s_reserved.Any(pattern => pattern is [.. var start, '*'] ? name.StartsWith(start, StringComparison.Ordinal) : name == pattern);
+}

@@ -1,0 +1,58 @@
+using System.CommandLine;
+using System.Text;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Framework.Children;
+
+/// <summary>Names the records of one prefix as variables. No error shows a value, which may be a password.</summary>
+/// <param name="maps">The value of <see cref="MapOption"/>.</param>
+internal sealed class VariableNames(byte[] prefix, bool maps)
+{
+    private readonly Dictionary<string, string> _unmapped = [];
+
+    public static Option<bool> MapOption() => Parameters.Flag(
+        "--map-names", "write variable names in upper case, with _ for punctuation: db-host becomes DB_HOST");
+
+    /// <summary>Consul stores a folder as an empty record.</summary>
+    public static bool IsFolder(in ScanRecord record, byte[] prefix) =>
+        record.Value.IsEmpty && record.Key.Span[prefix.Length..] is [] or [.., (byte)'/'];
+
+    public static KvException Refusal(in ScanRecord record, string reason, string advice) =>
+        new(KvError.InvalidRequest, $"key '{EscapedText.Shortened(KeyText.Display(record.Key.Span))}': {reason}")
+        {
+            Advice = advice,
+        };
+
+    /// <returns>Its name, or null for a folder.</returns>
+    /// <exception cref="KvException">No variable can have its name or its value, or the name is taken.</exception>
+    public string? Add(in ScanRecord record)
+    {
+        if (IsFolder(record, prefix)) return null;
+        var rest = Encoding.UTF8.GetString(record.Key.Span[prefix.Length..]);
+        var name = maps ? Mapped(rest) : rest;
+        var lacksSlash = rest.StartsWith('/') && prefix is not [.., (byte)'/'];
+        if (lacksSlash || !EnvironmentSyntax.IsName(name))
+        {
+            const string Reason = "what follows the prefix is no variable name, "
+                + "which has ASCII letters, digits and _, and no digit first";
+            var advice = lacksSlash ? "end the prefix with /"
+                : EnvironmentSyntax.IsName(Mapped(rest)) ? $"give --map-names to call it {Mapped(rest)}, or rename it"
+                : "rename or delete the key, or use another prefix";
+            throw Refusal(record, Reason, advice);
+        }
+
+        if (maps && !_unmapped.TryAdd(name, rest))
+            throw Refusal(record, $"it would be {name}, and so would '{_unmapped[name]}'", "delete one of the keys");
+        return record.Value.Span.Contains((byte)0)
+            ? throw Refusal(record, "its value has a NUL byte, which no variable can hold", "store it as base64")
+            : name;
+    }
+
+    private static string Mapped(string name) => string.Concat(name.Select(letter =>
+        char.IsAsciiLetterOrDigit(letter) ? char.ToUpperInvariant(letter)
+        : letter is >= ' ' and <= '~' ? '_' : letter));
+}

@@ -1,0 +1,51 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Help;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Ctl.Framework;
+
+/// <summary>A command of kvctl: its definition on the command line, and its action.</summary>
+internal abstract class CtlCommand(string name, string description, string example) : ToolCommand(name, description, example)
+{
+    /// <summary>Runs the command.</summary>
+    /// <returns>One of <see cref="ExitCode"/>.</returns>
+    /// <exception cref="UsageException">The arguments do not go together; nothing was sent.</exception>
+    /// <exception cref="KvException">The request failed, and the error needs no further context.</exception>
+    public abstract Task<int> RunAsync(ParseResult parse, CtlContext context);
+
+    /// <summary>Whether only the local node can serve the command. The endpoints of the environment are then ignored.</summary>
+    public virtual bool IsForOwnNode(ParseResult parse) => false;
+
+    /// <summary>Returns the exit status for invalid arguments and for unexpected exceptions.</summary>
+    /// <param name="usual">The status that other commands use.</param>
+    public virtual int CodeOfFailure(int usual) => usual;
+
+    /// <summary>Converts a failed request into the error that is printed.</summary>
+    public virtual RequestError ErrorOf(KvException failure) => CtlError.Of(failure);
+
+    /// <summary>Whether it is meant to run in a systemd unit. An interruption then ends it with <see cref="ExitCode.ByInterruption"/>.</summary>
+    public virtual bool IsService => false;
+
+    /// <summary>Whether it moves so much data that one thread for all sockets could limit it.</summary>
+    public virtual bool NeedsThroughput => false;
+
+    /// <summary>Whether an empty KVCTL_ENDPOINTS gets a warning. Commands that use no cluster need none.</summary>
+    public virtual bool WarnsOfFallback => true;
+
+    /// <summary>Whether the command supports --trace.</summary>
+    public virtual bool KnowsTrace => false;
+
+    /// <summary>
+    /// Whether its arguments are keys and values to write. One that reads `-h` must not end with help and status 0, as if it had been written.
+    /// </summary>
+    public virtual bool WritesArguments => false;
+
+    /// <summary>Refuses two options together while parsing.</summary>
+    protected void Exclusive(params Option[] options) => Validators.Add(result =>
+    {
+        var given = options.Where(o => result.GetResult(o) is { Implicit: false }).Select(o => o.Name).ToArray();
+        if (given.Length > 1) result.AddError($"{Spoken.And(given)} cannot be used together");
+    });
+}

@@ -1,0 +1,32 @@
+using KvStore.Daemon.Input;
+
+namespace KvStore.Daemon.Ctl.Framework.Input;
+
+/// <summary>The question before a change that may not be what the user meant.</summary>
+internal static class Confirmation
+{
+    public static bool CanAsk(CtlContext context) => context.Streams is { InIsTerminal: true, ErrorIsTerminal: true };
+
+    /// <summary>Asks only on a terminal, so that scripts go on.</summary>
+    /// <exception cref="UsageException">The answer is not yes.</exception>
+    public static async Task AskAsync(CtlContext context, string question)
+    {
+        if (!CanAsk(context)) return;
+        context.Say($"{question} [y/N]");
+        using var input = new ShortInput(context, "an answer");
+        if ((await input.NextLineAsync())?.Trim().ToLowerInvariant() is not ("y" or "yes"))
+            throw new UsageException("the answer is not yes; nothing was changed");
+    }
+
+    /// <summary>Warns of a doubt, if there is one, and asks on a terminal.</summary>
+    /// <param name="asks">False after --yes, and in a dry run.</param>
+    public static Task WarnAsync(CtlContext context, string? doubt, bool asks)
+    {
+        if (doubt is not null) context.Say($"kvctl: {doubt}");
+        return doubt is not null && asks ? AskAsync(context, "Continue?") : Task.CompletedTask;
+    }
+
+    /// <summary>Asks if a variable that names the cluster is empty.</summary>
+    public static Task AskAfterFallbackAsync(CtlContext context, string action) =>
+        context.Settings.EmptyVariable is null ? Task.CompletedTask : AskAsync(context, $"{action} in that cluster?");
+}

@@ -1,4 +1,0 @@
-namespace KvStore.Daemon.Ctl.Output;
-
-/// <summary>The reader of standard output has closed it (EPIPE).</summary>
-internal sealed class OutputClosedException() : Exception("standard output is closed");

@@ -1,6 +1,0 @@
-namespace KvStore.Daemon.Ctl.Queries;
-
-/// <summary>A risk that `kvctl doctor` reports. It need not have caused a failure yet.</summary>
-/// <param name="What">A sentence without the full stop.</param>
-/// <param name="Advice">What to do, as sentences.</param>
-internal sealed record DoctorFinding(string What, string Advice);

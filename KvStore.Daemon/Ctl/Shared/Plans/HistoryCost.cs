@@ -1,0 +1,36 @@
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Shared.Plans;
+
+/// <summary>
+/// A key history keeps only <see cref="HistoryPolicy.BaselineBytes"/> of the values that one batch replaces first. So a
+/// writer adds up the cost of its operations, and ends a batch before the sum exceeds that.
+/// </summary>
+/// <param name="policies">Null if they are unknown. Any key may then have a history.</param>
+internal sealed class HistoryCost(HistoryPolicies? policies)
+{
+    public static HistoryCost None { get; } = new(HistoryPolicies.None);
+
+    public static async Task<HistoryCost> AskAsync(KvClient client, byte[] prefix, CancellationToken cancellation)
+    {
+        try
+        {
+            var reader = await client.HistoryReaderAsync(cancellation);
+            return new HistoryCost((await reader.PoliciesAsync(prefix.AsMemory(..Math.Min(prefix.Length, Limits.KeyBytes)))).Policies);
+        }
+        catch (KvException failure) when (failure.Code != KvError.Cancelled)
+        {
+            // A token may write some keys without a right to the whole prefix, and a fast write needs no primary.
+            return new HistoryCost(null);
+        }
+    }
+
+    /// <param name="oldBytes">The size of the key's value, if the writer knows it.</param>
+    public int Of(ReadOnlySpan<byte> key, int oldBytes = RecordedChange.MaxValueBytes)
+    {
+        var hasHistory = policies is null || policies.Find(key) is not null;
+        return hasHistory && oldBytes <= RecordedChange.MaxValueBytes ? oldBytes : 0;
+    }
+}

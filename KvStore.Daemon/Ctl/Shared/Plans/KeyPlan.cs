@@ -1,0 +1,207 @@
+using System.IO.Hashing;
+using System.Text;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Shared.Plans;
+
+/// <summary>
+/// Compares wanted records with the stored ones, and returns the writes that make them equal. Each has the condition that
+/// its key is still as it was read. Records with a lease stay, because they belong to running programs.
+/// </summary>
+/// <param name="detail">How much <see cref="Changes"/> says. With less, the plan needs less memory.</param>
+internal sealed class KeyPlan(PlanDetail detail)
+{
+    /// <summary>The memory for old values, and again for diffs. Beyond it, a diff names only the sizes.</summary>
+    private const long MaxTextBytes = 64 << 20;
+
+    /// <summary>Each of the records that are read together may have 16 MiB.</summary>
+    private const int ReadAtOnce = 32;
+
+    /// <summary>Further keys that are skipped are only counted.</summary>
+    private const int MaxSkipped = 1_000;
+
+    /// <summary>By the key as Latin-1, which gives each byte a character of its own.</summary>
+    private readonly Dictionary<string, Stored> _stored = [];
+    private readonly Dictionary<string, Planned> _planned = [];
+    private readonly Dictionary<string, long?> _changedMs = [];
+    private readonly List<SkippedKey> _skipped = [];
+    private long _valueBytes;
+    private long _diffBytes;
+
+    /// <summary>Whether it describes a command that treats a record with a lease as any other.</summary>
+    public bool ReplacesLeased { get; init; }
+
+    public PlanCounts Counts { get; private set; }
+
+    /// <summary>The stored keys that were not wanted so far.</summary>
+    public IEnumerable<byte[]> OtherKeys => _stored.Keys.Select(Encoding.Latin1.GetBytes);
+
+    public IReadOnlyList<SkippedKey> Skipped => _skipped;
+
+    /// <summary>The changes in key order.</summary>
+    public IReadOnlyList<PlannedChange> Changes => detail == PlanDetail.Counts ? [] :
+    [
+        .. _planned.OrderBy(planned => planned.Key, StringComparer.Ordinal)
+            .Select(planned => ChangeOf(planned.Key, planned.Value)),
+    ];
+
+    /// <summary>Reads the stored records with a prefix.</summary>
+    public async Task ScanAsync(KvClient client, byte[] prefix, CtlContext context)
+    {
+        var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords };
+        await foreach (var page in context.ScanAsync(client, request))
+            foreach (var record in page.Records) Add(record);
+    }
+
+    /// <summary>Reads the stored records of some keys.</summary>
+    public async Task ReadAsync(KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, CtlContext context)
+    {
+        foreach (var some in keys.Chunk(ReadAtOnce))
+            foreach (var (key, read) in some.Zip(await client.GetManyAsync(some, ReadOptions.Quorum, context.Interrupted))) Add(key, read);
+    }
+
+    /// <exception cref="KvException">The key could not be read.</exception>
+    public void Add(ReadOnlyMemory<byte> key, in ReadResult read)
+    {
+        if (read.Error != KvError.None) throw new KvException(read.Error, read.ErrorMessage);
+        if (read.Found) Add(new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs) { Lease = read.Lease });
+    }
+
+    /// <summary>Returns the revision of a key that was read. It is none if the key is absent, and null if it has a lease.</summary>
+    public WireRevision? RevisionOf(ReadOnlySpan<byte> key) =>
+        _stored.GetValueOrDefault(Encoding.Latin1.GetString(key)) is { IsLeased: false } stored ? stored.Revision : null;
+
+    /// <summary>Returns the write that a wanted record needs, or null. Call it once for each key.</summary>
+    /// <param name="replaces">Whether a stored record that differs is replaced.</param>
+    public WriteOperation? Want(in WriteOperation put, bool replaces = true)
+    {
+        if (!_stored.Remove(Encoding.Latin1.GetString(put.Key.Span), out var stored))
+        {
+            Counts = Counts with { Added = Counts.Added + 1 };
+            return Note("add", new Stored { Value = [] }, put with { Condition = WriteCondition.IfAbsent });
+        }
+
+        if (stored.IsLeased && replaces)
+        {
+            Counts = Counts with { Kept = Counts.Kept + 1 };
+            Skip(put.Key.Span, $"'{KeyText.Display(put.Key.Span)}' has a lease, so it belongs to a running program");
+            return null;
+        }
+
+        var isEqual = stored.ValueHash == XxHash128.HashToUInt128(put.Value.Span) && stored.ExpiresAtMs == put.ExpiresAtMs && put.TtlMs == 0;
+        if (!replaces || isEqual)
+        {
+            Counts = Counts with { Kept = Counts.Kept + 1 };
+            return null;
+        }
+
+        Counts = Counts with { Replaced = Counts.Replaced + 1 };
+        return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
+    }
+
+    /// <summary>Notes the <see cref="PlannedChange.ChangedMs"/> of a key.</summary>
+    public void Date(ReadOnlySpan<byte> key, long? changedMs) => _changedMs[Encoding.Latin1.GetString(key)] = changedMs;
+
+    /// <summary>Whether a key that was read has a record without a lease, and was not wanted so far.</summary>
+    public bool Has(ReadOnlySpan<byte> key) => RevisionOf(key) is { IsNone: false };
+
+    /// <summary>Leaves a key as it is, and withdraws its write if it has one.</summary>
+    public void Keep(ReadOnlySpan<byte> key)
+    {
+        var name = Encoding.Latin1.GetString(key);
+        var isPlanned = _planned.Remove(name, out var planned);
+        if (!isPlanned && !_stored.Remove(name)) return;
+        Counts = planned.Action switch
+        {
+            "add" => Counts with { Added = Counts.Added - 1 },
+            "replace" => Counts with { Replaced = Counts.Replaced - 1 },
+            "delete" => Counts with { Deleted = Counts.Deleted - 1 },
+            _ => Counts,
+        };
+        Counts = Counts with { Kept = Counts.Kept + 1 };
+    }
+
+    /// <summary>As <see cref="Keep"/>, for a key that cannot get the wanted record. The command then does not succeed.</summary>
+    public void Skip(ReadOnlySpan<byte> key, string reason)
+    {
+        Keep(key);
+        Report(new SkippedKey(key.ToArray(), reason));
+    }
+
+    /// <summary>Lists a key, or a prefix with unknown keys, as skipped.</summary>
+    public void Report(SkippedKey skipped)
+    {
+        Counts = Counts with { Skipped = Counts.Skipped + 1 };
+        if (_skipped.Count < MaxSkipped) _skipped.Add(skipped);
+    }
+
+    /// <summary>Skips a key that a client has written since it was read.</summary>
+    public void SkipChanged(ReadOnlySpan<byte> key) => Skip(
+        key, $"'{KeyText.Display(key)}' has changed since it was compared: stop its writer, and repeat the command");
+
+    /// <summary>Skips a key whose wanted record has expired. To write that record would delete the present one.</summary>
+    public void SkipExpired(ReadOnlySpan<byte> key) =>
+        Skip(key, $"the old record of '{KeyText.Display(key)}' has expired by now, so it cannot return");
+
+    /// <summary>Withdraws a planned put if its record has expired meanwhile, and returns whether it has.</summary>
+    public bool WithdrawIfExpired(in WriteOperation write, ulong nowMs)
+    {
+        if (write.ExpiresAtMs == 0 || write.ExpiresAtMs > nowMs) return false;
+        if (write.Condition.Kind == ConditionKind.IfAbsent) Keep(write.Key.Span);
+        else SkipExpired(write.Key.Span);
+        return true;
+    }
+
+    /// <summary>Returns the condition of a key's write, or null if the plan has none.</summary>
+    public WriteCondition? ConditionOf(ReadOnlySpan<byte> key) =>
+        _planned.TryGetValue(Encoding.Latin1.GetString(key), out var planned) ? planned.Condition : null;
+
+    /// <summary>Returns the size of the value that a key's write replaces.</summary>
+    public int OldBytesOf(ReadOnlySpan<byte> key) => _planned.GetValueOrDefault(Encoding.Latin1.GetString(key)).OldBytes;
+
+    /// <summary>Ends the plan, and returns the deletions of the stored keys that were not wanted.</summary>
+    /// <param name="prunes">If not, those keys are kept.</param>
+    public List<WriteOperation> End(bool prunes)
+    {
+        List<WriteOperation> deletions =
+        [
+            .. from other in _stored
+               where prunes && !other.Value.IsLeased
+               let condition = WriteCondition.IfRevision(other.Value.Revision)
+               select Note("delete", other.Value, new WriteOperation(WriteKind.Delete, Encoding.Latin1.GetBytes(other.Key), Condition: condition)),
+        ];
+        Counts = Counts with { Deleted = deletions.Count, Kept = Counts.Kept + _stored.Count - deletions.Count };
+        return deletions;
+    }
+
+    private PlannedChange ChangeOf(string key, Planned planned) =>
+        new(planned.Action, Encoding.Latin1.GetBytes(key), planned.Diff)
+        {
+            ChangedMs = _changedMs.GetValueOrDefault(key),
+        };
+
+    private void Add(in ScanRecord record)
+    {
+        var keepsValue = detail == PlanDetail.Values && record.Value.Length <= ValueDiff.MaxBytes && _valueBytes < MaxTextBytes;
+        if (keepsValue) _valueBytes += record.Value.Length;
+        _stored[Encoding.Latin1.GetString(record.Key.Span)] = new Stored(
+            XxHash128.HashToUInt128(record.Value.Span), record.Value.Length, record.ExpiresAtMs ?? 0, record.Lease != 0 && !ReplacesLeased,
+            record.Revision, keepsValue ? record.Value.ToArray() : null);
+    }
+
+    private WriteOperation Note(string action, in Stored stored, in WriteOperation write)
+    {
+        var diff = detail == PlanDetail.Values ? ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span) : null;
+        _diffBytes += 2L * (diff?.Length ?? 0);
+        _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff);
+        return write;
+    }
+
+    private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff);
+
+    /// <summary>The hash of a value is enough to compare it.</summary>
+    private readonly record struct Stored(UInt128 ValueHash, int Bytes, ulong ExpiresAtMs, bool IsLeased, WireRevision Revision, byte[]? Value);
+}

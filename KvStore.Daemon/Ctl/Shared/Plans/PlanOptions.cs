@@ -1,0 +1,25 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Input;
+
+namespace KvStore.Daemon.Ctl.Shared.Plans;
+
+/// <summary>The options of the commands that show a plan.</summary>
+internal sealed class PlanOptions
+{
+    public Option<bool> Plan { get; } = Parameters.Flag("--plan", "only list the keys that would be written and deleted");
+
+    public Option<bool> Diff { get; } = Parameters.Flag("--diff", "show the changed lines of the values even without a terminal");
+
+    public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
+
+    /// <summary>For a command that lists its changes only in a dry run.</summary>
+    public void RequirePlanForDiff(ParseResult parse)
+    {
+        if (parse.GetValue(Diff) && !parse.GetValue(Plan)) throw new UsageException("--diff needs --plan");
+    }
+
+    /// <summary>Values appear only on a terminal or on request, so that secrets stay out of logs.</summary>
+    public PlanDetail DetailOf(ParseResult parse, CtlContext context) =>
+        parse.GetValue(Diff) || context.Streams.OutIsTerminal ? PlanDetail.Values : PlanDetail.Keys;
+}

@@ -1,0 +1,16 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework;
+
+namespace KvStore.Daemon.Ctl.Tool;
+
+/// <summary>`version`: prints the version without contacting a node.</summary>
+internal sealed class VersionCommand() : CtlCommand("version", "print the version of kvctl", "kvctl version")
+{
+    public override bool WarnsOfFallback => false;
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        context.Print(VersionDocument.Json(), VersionDocument.Text());
+        return Task.FromResult(ExitCode.Done);
+    }
+}

@@ -1,0 +1,53 @@
+using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Framework;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using NUnit.Framework;
+using Shouldly;
+using Command = System.CommandLine.Command;
+
+namespace KvStore.Tests.Daemon.Ctl.Framework;
+
+/// <summary>Options and variables that a command does not know or use.</summary>
+internal sealed class UnknownOptionTests
+{
+    [Test]
+    public void An_unknown_option_of_any_command_is_the_only_error()
+    {
+        foreach (var (path, command) in Commands(new CommandTree().Root, []))
+        {
+            var arguments = Enumerable.Repeat("1", command.Arguments.Count).ToList();
+            for (var place = 0; place <= arguments.Count; place++)
+            {
+                string[] words = [.. path, .. arguments[..place], "--zzzzzz", "P", .. arguments[place..]];
+                var complaint = CommandLine.Complaint(new CommandTree().Parse(words)).ShouldNotBeNull();
+                complaint.ShouldMatch("^unknown option '--zzzzzz'(; put -- [^;]*)?$", string.Join(' ', words));
+            }
+        }
+    }
+
+    [TestCase("explain --prefix P", "unknown option '--prefix'")]
+    [TestCase("put k v w --zzzzzz --yyyyyy", "unknown option '--zzzzzz'")]
+    [TestCase("op wait --jsn", "unknown option '--jsn'; did you mean '--json'?")]
+    [TestCase("lock k ls -l", "unknown argument 'ls'; put -- before the command to run")]
+    [TestCase("frobnicate --zzzzzz", "unknown command 'frobnicate'")]
+    public void The_first_cause_is_named(string line, string complaint) =>
+        CommandLine.Complaint(new CommandTree().Parse(line.Split(' '))).ShouldBe(complaint);
+
+    /// <summary>The role is refused before the command connects.</summary>
+    [TestCase("KVCTL_ENDPOINTS", "", true)]
+    [TestCase("KVCTL_TOKEN_FILE", "", true)]
+    [TestCase("KVCTL_ENDPOINTS", " --endpoints /srv/other.sock", false)]
+    public async Task A_command_for_the_local_node_names_the_variable_that_it_ignores(
+        string variable, string options, bool warns)
+    {
+        var words = $"token create x --role monitor --prefix a{options}".Split(' ');
+        var run = await CtlRun.OfAsync(words, new() { [variable] = "/srv/secret.sock" });
+        run.Error.Contains($"ignores {variable}, and asks the local node", StringComparison.Ordinal).ShouldBe(warns);
+        run.Error.ShouldNotContain("secret.sock");
+    }
+
+    private static IEnumerable<(string[] Path, Command Command)> Commands(Command command, string[] path) =>
+        command is CtlCommand
+            ? [(path, command)]
+            : command.Subcommands.SelectMany(child => Commands(child, [.. path, child.Name]));
+}
