@@ -37,7 +37,6 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     private readonly Dictionary<ReadOnlyMemory<byte>, PlannedRecord?> _written = new(KeyComparer.Instance);
 
     private StagedEntry? _staged;
-    private long _stagedRevision;
 
     /// <summary>Whether a record was not in memory, or the entry is too large for the event loop. The plan is then worthless.</summary>
     public bool NeedsDisk { get; private set; }
@@ -45,12 +44,15 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     /// <summary>The entry before the planned one.</summary>
     public LogIndex Applied => store.Applied.Index;
 
-    public PlannedEtcdHistory History => field ??= new PlannedEtcdHistory(this);
+    public PlannedEtcdHistory EtcdHistory => field ??= new PlannedEtcdHistory(this);
 
     /// <summary>Null if the partition has no history policy.</summary>
     public PlannedKeyHistory? KeyHistory => policies.IsEmpty ? null : field ??= new PlannedKeyHistory(this, policies);
 
-    private bool IsLarge => _writes.Count + _keysInRanges + (KeyHistory?.Records ?? 0) > store.MaxUnstagedRecords;
+    private IPlannedHistory[] Histories => field ??= KeyHistory is null ? [EtcdHistory] : [EtcdHistory, KeyHistory];
+
+    private bool IsLarge =>
+        _writes.Count + _keysInRanges + Histories.Sum(static history => history.Records) > store.MaxUnstagedRecords;
 
     /// <summary>Returns the live record of a user's key, or null.</summary>
     /// <param name="maxValueBytes">0 if the value does not matter.</param>
@@ -92,7 +94,7 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     public void DeleteRange(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         NeedsDisk |= !mayWait;
-        if (NeedsDisk || !History.IsAtLevel3(first)) return;
+        if (NeedsDisk || !EtcdHistory.IsAtLevel3(first)) return;
         var deleted = new DeletedKeys(new KeyRange(first.ToArray(), (byte[])[.. last, 0]));
         using var view = store.PinBoth();
         for (var stored = view.Scan(first, deleted.Range.End.Span); stored.MoveNext();)
@@ -100,9 +102,10 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
             if (stored.Info is not { IsPerishable: false } info) continue;
             var key = stored.Key.ToArray();
             if (_written.ContainsKey(key) || IsInDeletedRange(key)) continue;
-            var value = stored.ValueBytes <= History.PreviousRoom ? stored.Value.ToArray() : null;
-            deleted.Add(key, History.PreviousOf(new PlannedRecord(value, 0, info.Lease, info.Revision, info.Revisions))!);
-            KeyHistory?.Read(key);
+            var value = stored.ValueBytes <= EtcdHistory.PreviousRoom ? stored.Value.ToArray() : null;
+            deleted.Add(key, EtcdHistory.PreviousOf(new PlannedRecord(value, 0, info.Lease, info.Revision, info.Revisions))!);
+            foreach (var history in Histories)
+                if (history != EtcdHistory) history.Read(key);
             _keysInRanges++;
         }
 
@@ -113,27 +116,26 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     public void Prepare(byte[] key)
     {
         if (NeedsDisk) return;
-        History.Read(key);
-        KeyHistory?.Read(key);
+        foreach (var history in Histories) history.Read(key);
         NeedsDisk |= !mayWait && IsLarge;
     }
 
     /// <summary>Stores the record or tombstone of a prepared key.</summary>
     /// <param name="value">It must not change afterwards.</param>
-    /// <param name="deleted">See <see cref="PlannedEtcdHistory.Put"/>.</param>
+    /// <param name="deleted">See <see cref="IPlannedHistory.Put"/>.</param>
     public void Put(
-        IRecordWriter output, in CommittedEntry entry, byte[] key, byte[]? value, in RecordInfo info, bool byLease = false, HistoryRecord? deleted = null)
+        IRecordWriter output, in CommittedEntry entry, byte[] key, byte[]? value, RecordInfo info, bool byLease = false, HistoryRecord? deleted = null)
     {
-        History.Put(output, entry, key, value, info, byLease, deleted);
-        KeyHistory?.Put(key, value, info);
+        foreach (var history in Histories) history.Put(entry, key, value, ref info, byLease, deleted);
+        entry.Put(output, key, value, info, byLease);
     }
 
-    /// <summary>Writes the histories after the last record, and returns what <see cref="PlannedEtcdHistory.Apply"/> does.</summary>
+    /// <summary>Writes the histories after the last record, and returns <see cref="PlannedEtcdHistory.RevisionAfter"/>.</summary>
     public long Finish(in CommittedEntry entry, WriteOperations operations)
     {
-        var revision = _staged is null ? WriteHistories(store, entry, operations) : _stagedRevision;
-        KeyHistory?.Finish(store, entry);
-        return revision;
+        if (_staged is null) WriteHistories(store, entry, operations);
+        foreach (var history in Histories) history.Finish(store, entry);
+        return EtcdHistory.RevisionAfter;
     }
 
     /// <summary>Writes the records and the histories of a large entry to a <see cref="StagedEntry"/>. The store does not change.</summary>
@@ -144,11 +146,11 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         {
             var entry = new CommittedEntry(store.Applied, version, payload);
             PutAll(output, entry);
-            _stagedRevision = WriteHistories(output, entry, EntryOperations.Of(payload));
+            WriteHistories(output, entry, EntryOperations.Of(payload));
         });
     }
 
-    /// <inheritdoc cref="PlannedEtcdHistory.Apply"/>
+    /// <summary>Stores all writes, and returns what <see cref="Finish"/> does.</summary>
     public long Apply(in CommittedEntry entry)
     {
         if (_staged is null) PutAll(store, entry);
@@ -156,10 +158,9 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         return Finish(entry, EntryOperations.Of(entry.Payload));
     }
 
-    private long WriteHistories(IRecordWriter output, in CommittedEntry entry, WriteOperations operations)
+    private void WriteHistories(IRecordWriter output, in CommittedEntry entry, WriteOperations operations)
     {
-        KeyHistory?.Write(output, entry, KeyHistoryNote.Of(operations));
-        return History.Apply(output, entry);
+        foreach (var history in Histories) history.Write(output, entry, operations);
     }
 
     private void PutAll(IRecordWriter output, in CommittedEntry entry)

@@ -124,7 +124,7 @@ internal sealed class WritePlan
         if (sum is not null || previous is not null) _results.Add(new ReturnedValues(position, sum, previous));
 
         // A fast write has been acknowledged, so it cannot fail.
-        var expiresInHistory = operation.ExpiryMs != 0 && !_isFast && EtcdKeys.Contains(key) && _records.History.IsEnabled;
+        var expiresInHistory = operation.ExpiryMs != 0 && !_isFast && EtcdKeys.Contains(key) && _records.EtcdHistory.IsEnabled;
         return failure ?? (expiresInHistory ? OperationFailure.ExpiryInHistory : null);
     }
 

@@ -24,7 +24,7 @@ internal static class HistoryBugs
             "!isLive && !wasLive", "(nowMs = info.Revision.Timestamp.WallMs) >= 0 && !isLive && !wasLive") with { Story = $".{nameof(ClusterHistoryTests)}." },
         Told(
             "history-skips-merges", "a merge is recorded", "KvStore.Core/Node/FastWrites/StateMachine/MergeRecords.cs",
-            "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.History.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
+            "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.EtcdHistory.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
         Undo(
             "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Shared/Queries/HistoryPoint.cs",
             "change.EarliestMs <= LatestMs", "false"),

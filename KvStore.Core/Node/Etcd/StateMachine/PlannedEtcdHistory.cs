@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Etcd.StateMachine;
 /// <summary>
 /// Makes the <see cref="EtcdHistoryRow"/> of one entry. <see cref="Read"/> fetches what that needs before the store changes, because it may need the disk.
 /// </summary>
-internal sealed class PlannedEtcdHistory(PlannedRecords records)
+internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHistory
 {
     /// <summary>A row keeps a previous value up to this size. Below feature level 3, that holds for all its previous values together.</summary>
     private const int MaxPreviousBytes = 4 << 20;
@@ -30,12 +30,14 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records)
     /// <summary>The largest previous value that the row still keeps.</summary>
     public int PreviousRoom => Math.Min(MaxPreviousBytes, (_state is null ? MaxPreviousBytes : MaxAllPreviousBytes) - _previousBytes);
 
+    /// <summary>The etcd revision after the entry, or 0 if no key has a history.</summary>
+    public long RevisionAfter => IsEnabled ? Revision + (_row is null ? 0 : 1) : 0;
+
     private long Revision => _state?.Revision ?? EtcdHistoryRow.RevisionsOf(_newest!.Revisions).Mod;
 
     /// <summary>Whether a key has a history, and that has a <see cref="RevisionState"/>.</summary>
     public bool IsAtLevel3(ReadOnlySpan<byte> key) => Covers(key) && _state is not null;
 
-    /// <summary>Notes that the entry may change a key.</summary>
     public void Read(byte[] key)
     {
         if (!Covers(key) || _current.ContainsKey(key)) return;
@@ -49,10 +51,9 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records)
         return EtcdHistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
     }
 
-    /// <summary>Stores a user's record or tombstone, and notes the change if the key has a history.</summary>
-    /// <param name="value">It must not change afterwards.</param>
-    /// <param name="deleted">The previous record of one of the <see cref="DeletedKeys"/>. Such a key was not <see cref="Read"/> for this change.</param>
-    public void Put(IRecordWriter store, in CommittedEntry entry, byte[] key, byte[]? value, RecordInfo info, bool byLease, HistoryRecord? deleted)
+    /// <summary>Adds the etcd revisions. One of the <see cref="DeletedKeys"/> was not read for this change.</summary>
+    public void Put(
+        in CommittedEntry entry, byte[] key, byte[]? value, ref RecordInfo info, bool byLease, HistoryRecord? deleted)
     {
         var (isLive, previous) = (!info.IsPerishable, deleted);
         if ((deleted is not null || _current.TryGetValue(key, out previous)) && (isLive || previous is not null))
@@ -64,19 +65,15 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records)
             _row ??= new EtcdHistoryRowWriter(entry.Version.Index, hasParts: _state is not null);
             _row.Add(new HistoryChange(key, record, previous, byLease));
         }
-
-        entry.Put(store, key, value, info, byLease);
     }
 
-    /// <summary>Writes the row, if a key has changed. Returns the etcd revision after the entry, or 0 if no key has a history.</summary>
-    public long Apply(IRecordWriter store, in CommittedEntry entry)
+    /// <summary>Writes the row, if a key has changed.</summary>
+    public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
     {
-        if (!IsEnabled) return 0;
-        if (_row is null) return Revision;
+        if (_row is null) return;
         _row.Put(store, entry, Revision + 1);
         if (_state is { } state) EtcdHistoryRow.PutState(store, entry, state with { Revision = Revision + 1 });
         else EtcdHistoryRow.PutInSlot(store, entry, Revision, _newest!.Value!);
-        return Revision + 1;
     }
 
     private bool Covers(ReadOnlySpan<byte> key)

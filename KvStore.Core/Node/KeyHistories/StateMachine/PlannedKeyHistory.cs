@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
@@ -8,10 +7,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>
-/// Makes the changes of the key histories for one entry. <see cref="Read"/> fetches what that needs before the store
-/// changes, because it may need the disk. A record with a lease counts as absent. Nothing here can fail a write.
+/// Makes the changes of the key histories for one entry. A record with a lease counts as absent.
+/// Nothing here can fail a write.
 /// </summary>
-internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies policies)
+internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies policies) : IPlannedHistory
 {
     /// <summary>A change stores the clock's time only if the log time is further ahead, or it is unconfirmed.</summary>
     private const long MaxLogLeadMs = 1_000;
@@ -27,7 +26,6 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     private int _baselineRoom = HistoryPolicy.BaselineBytes;
     private HistoryPolicies? _trimmed;
 
-    /// <summary>About how many records <see cref="Write"/> costs.</summary>
     public long Records { get; private set; }
 
     /// <summary>Notes what the <see cref="KeyHistoryNote"/> of a write means for its plan. Call it first.</summary>
@@ -39,9 +37,10 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             Read(operations.Current.Key.ToArray(), isPurge: true);
     }
 
-    /// <summary>Notes that the entry may change a key.</summary>
-    /// <param name="isPurge">Whether the entry drops its history.</param>
-    public void Read(byte[] key, bool isPurge = false)
+    public void Read(byte[] key) => Read(key, isPurge: false);
+
+    /// <param name="isPurge">Whether the entry drops the history of the key.</param>
+    private void Read(byte[] key, bool isPurge)
     {
         if (policies.Find(key) is null || Find(key) is not null) return;
         var planned = ReadHead(key);
@@ -60,17 +59,16 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     /// <summary>Notes that the entry trims the history of a key.</summary>
     public void ReadForTrim(byte[] key, KeyHistoryCutoff cutoff) => (Find(key) ?? ReadHead(key)).Cutoff = cutoff;
 
-    /// <summary>Notes the record that a key gets. Of several in one entry, the last counts, because no reader sees the others.</summary>
-    /// <param name="value">It must not change afterwards.</param>
-    public void Put(byte[] key, byte[]? value, in RecordInfo info)
+    /// <summary>Of several records in one entry, the last counts, because no reader sees the others.</summary>
+    public void Put(
+        in CommittedEntry entry, byte[] key, byte[]? value, ref RecordInfo info, bool byLease, HistoryRecord? deleted)
     {
         if (Find(key) is { } planned) planned.Written = (value, info);
     }
 
-    /// <summary>Writes the heads and changes to the store, or to a staged entry. <see cref="Finish"/> follows.</summary>
-    public void Write(IRecordWriter store, in CommittedEntry entry, KeyHistoryNote note)
+    public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
     {
-        var before = _bytes;
+        var (before, note) = (_bytes, KeyHistoryNote.Of(operations));
         for (var i = 0; i < _planned.Count; i++)
         {
             var planned = _planned[i];
@@ -81,7 +79,6 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (_bytes != before) KeyHistoryState.Put(store, entry, _bytes);
     }
 
-    /// <summary>Makes the changes that only the shard may make. The caller publishes them.</summary>
     public void Finish(PartitionStore store, in CommittedEntry entry)
     {
         if (_planned.Count > 0) store.KeyHistoryIndex = entry.Version.Index.Value;

@@ -77,7 +77,7 @@ internal sealed class PlannedLease
         if (Lists(first, key)) return null;
         if (!LeaseRecords.HasBuckets(first))
         {
-            var mayHaveBuckets = _records.History.IsAtLevel3(key);
+            var mayHaveBuckets = _records.EtcdHistory.IsAtLevel3(key);
             if (TryAdd(First, key, mayHaveBuckets ? KeysBeforeBuckets : Limits.LeaseKeys)) return null;
             if (!mayHaveBuckets) return OperationFailure.LeaseFull;
             first.Add([]);
