@@ -28,7 +28,7 @@ public readonly record struct Version(Term Term, LogIndex Index) : IComparable<V
 /// </summary>
 public readonly record struct HybridTimestamp(ulong Ticks, NodeId Node) : IComparable<HybridTimestamp>
 {
-    public long WallMs => (long)(Ticks >> 16);
+    public long WallMs => HybridTime.MsOf(Ticks);
 
     public ushort Logical => (ushort)Ticks;
 

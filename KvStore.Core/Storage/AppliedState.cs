@@ -9,5 +9,5 @@ namespace KvStore.Core.Storage;
 public readonly record struct AppliedState(LogIndex Index, Term Term, ulong LogTime)
 {
     /// <summary>Log time in milliseconds since the Unix epoch. It decides what has expired, wherever all replicas must agree.</summary>
-    public long TimeMs => (long)(LogTime >> 16);
+    public long TimeMs => HybridTime.MsOf(LogTime);
 }

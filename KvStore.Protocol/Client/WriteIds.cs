@@ -56,7 +56,7 @@ internal sealed class WriteIds(TimeProvider wall)
     /// <summary>Learns a time that the cluster has reached from a reply. The cluster time never goes back.</summary>
     public void Observe(WireRevision revision)
     {
-        if (_areTaken) Observe(revision.Ticks >> 16);
+        if (_areTaken) Observe((ulong)revision.WallMs);
     }
 
     /// <summary>An update that loses a race with another thread is repeated by the next reply.</summary>

@@ -17,7 +17,9 @@ public readonly record struct WireRevision(ulong Term, ulong Index, ulong Ticks,
     public bool IsNone => Index == 0 && Ticks == 0;
 
     /// <summary>Milliseconds since the Unix epoch.</summary>
-    public long WallMs => (long)(Ticks >> 16);
+    public long WallMs => MsOf(Ticks);
+
+    internal static long MsOf(ulong ticks) => (long)(ticks >> 16);
 
     public ushort Logical => (ushort)Ticks;
 

@@ -124,7 +124,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
         using (recovery.Log)
         {
             var log = recovery.Entries();
-            return new SurvivingReplica(id, log.LastTerm, log.LastIndex, recovery.LastTicks >> 16);
+            return new SurvivingReplica(id, log.LastTerm, log.LastIndex, (ulong)HybridTime.MsOf(recovery.LastTicks));
         }
     }
 

@@ -38,7 +38,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
         return new Survivor(incarnation, topology, IsQuarantined: false,
         [
             .. replicas.Select(Of),
-            .. orphans.Select(orphan => new SurvivingReplica(orphan.Id, orphan.Durable.Term, orphan.Durable.Index, orphan.Durable.LogTime >> 16)),
+            .. orphans.Select(orphan => new SurvivingReplica(orphan.Id, orphan.Durable.Term, orphan.Durable.Index, (ulong)HybridTime.MsOf(orphan.Durable.LogTime))),
         ]);
     }
 
@@ -83,7 +83,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
     private static SurvivingReplica Of(LocalReplica held)
     {
         var (seen, group) = (held.Status.Read(), held.Status.Configuration);
-        var replica = new SurvivingReplica(held.Id, seen.LastTerm, seen.LastIndex, seen.LastTicks >> 16);
+        var replica = new SurvivingReplica(held.Id, seen.LastTerm, seen.LastIndex, (ulong)HybridTime.MsOf(seen.LastTicks));
         return group.IsVoter(held.Replica) ? replica with { Voter = held.Replica, Group = group } : replica;
     }
 

@@ -223,7 +223,7 @@ internal sealed class ApplyQueue(
 
     void IApplyListener.OnHash(LogIndex index, in EntryHeader header)
     {
-        if (Context.Clock.WallMs - (long)(header.Ticks >> 16) > HashWithinMs) return;
+        if (Context.Clock.WallMs - HybridTime.MsOf(header.Ticks) > HashWithinMs) return;
         _hashed = (index, store.Generation);
         Context.ScrubRequested?.Invoke(store, header.Origin);
     }

@@ -94,7 +94,7 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
     /// <summary>The time against which expiry is checked, in ms since the Unix epoch: the later of a partition's log time and the clock. Any thread.</summary>
-    public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), WallMs);
+    public long ExpiryNowMs(ulong logTime) => Math.Max(HybridTime.MsOf(logTime), WallMs);
 
     /// <summary>The start of a time to live: the latest time that may be right. Any thread.</summary>
     public long TtlBeginsMs(ulong logTime) =>

@@ -87,7 +87,7 @@ internal sealed class NodeContext
     internal long DeadNodeTimeoutMs => (DeadNodePolicy.KeepsMembers(Topology) ? null : Options.RemovalTimeoutMs) ?? Options.DeadNodeTimeoutMs;
 
     /// <summary>The cluster's time, in milliseconds since the Unix epoch: what this node would give an entry now.</summary>
-    public ulong TimeMs => Math.Max(Hlc.Latest >> 16, (ulong)Math.Max(Clock.WallMs, 0));
+    public ulong TimeMs => Math.Max((ulong)HybridTime.MsOf(Hlc.Latest), (ulong)Math.Max(Clock.WallMs, 0));
 
     /// <summary>Counts and logs a refusal if its cause is overload, because the operator must know about it too.</summary>
     public void NoteRefusal(KvError error, string reason)

@@ -37,7 +37,7 @@ internal sealed class ReplicaDigest
         var (info, index) = (cursor.Info, cursor.Index);
         var key = cursor.Key[(StorageKey.PrefixBytes - 1)..]; // This keeps the key space byte.
         if (records.IsGone) return key.Length;
-        var value = !info.IsDead((long)(records.State.LogTime >> 16)) ? cursor.Value : default;
+        var value = !info.IsDead(HybridTime.MsOf(records.State.LogTime)) ? cursor.Value : default;
         key.CopyTo(_head);
         var length = key.Length + RecordHeader.Write(_head.AsSpan(key.Length), index, info);
         Value += XxHash128.HashToUInt128(value, unchecked((long)StableHash.Of(_head.AsSpan(0, length))));

@@ -61,6 +61,9 @@ internal readonly ref struct CommittedEntry(in AppliedState before, Primitives.V
     /// <summary>The greatest timestamp of the log up to and including this entry, in hybrid clock ticks.</summary>
     public ulong LogTime => Math.Max(_logTimeBefore, Header.Ticks);
 
+    /// <summary>The log time in ms since the Unix epoch.</summary>
+    public long TimeMs => HybridTime.MsOf(LogTime);
+
     /// <summary>Whether a client waits at this replica. This decides how much the outcome reports, never what the entry does.</summary>
     public bool IsAwaited { get; init; }
 

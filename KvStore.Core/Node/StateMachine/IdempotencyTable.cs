@@ -74,7 +74,7 @@ internal static class IdempotencyTable
         isDecided = IdempotencyId.EndOf(request.Id) <= (ulong)nowMs;
         if (isDecided)
         {
-            outcome = Refused(IdRefusal.Expired, new Revision(default, new HybridTimestamp((ulong)nowMs << 16, EntryHeader.Read(payload).Origin)));
+            outcome = Refused(IdRefusal.Expired, new Revision(default, new HybridTimestamp(HybridTime.TicksOf(nowMs), EntryHeader.Read(payload).Origin)));
             return true;
         }
 
@@ -108,7 +108,7 @@ internal static class IdempotencyTable
         using var view = store.PinSystem();
 
         // A write whose id has expired at log time is refused without a lookup.
-        var latestMs = view.LogTime >> 16;
+        var latestMs = (ulong)HybridTime.MsOf(view.LogTime);
         try
         {
             for (var ids = ScanFrom(view, latestMs); ids.MoveNext();) latestMs = ExpiryOf(ids.Key);
@@ -155,7 +155,7 @@ internal static class IdempotencyTable
         var expiryMs = HasNoExpiry(request.Id) ? (ulong)nowMs + IdempotencyId.LongestMs : IdempotencyId.EndOf(request.Id);
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)expiryMs, false));
         if (!HasNoExpiry(request.Id)) store.IdBound.OnAdded(expiryMs);
-        if (IsLongLived(payload, (long)(entry.Timestamp.Ticks >> 16))) store.RetainedBytes += key.Length + value.Length;
+        if (IsLongLived(payload, entry.Timestamp.WallMs)) store.RetainedBytes += key.Length + value.Length;
     }
 
     /// <summary>Whether a write has an id that counts towards the partition's limit.</summary>

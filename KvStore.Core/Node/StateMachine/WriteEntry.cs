@@ -47,7 +47,7 @@ internal sealed class WriteEntry : EntryHandler
         var header = entry.Header;
         var payload = entry.Payload;
         var read = (WriteRecords?)records;
-        var nowMs = (long)(entry.LogTime >> 16);
+        var nowMs = entry.TimeMs;
         var isAwaited = entry.IsAwaited || header.HasId;
         var isDecided = false;
         if (KeyHistoryState.PoliciesFor(store, records) is not { } policies) return false;

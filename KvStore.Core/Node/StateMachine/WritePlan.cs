@@ -54,7 +54,7 @@ internal sealed class WritePlan
     public static WritePlan? Make(PartitionStore store, HistoryPolicies policies, ReadOnlySpan<byte> payload, bool mayWait)
     {
         var header = EntryHeader.Read(payload);
-        var nowMs = (long)(Math.Max(store.Applied.LogTime, header.Ticks) >> 16);
+        var nowMs = HybridTime.MsOf(Math.Max(store.Applied.LogTime, header.Ticks));
         var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
         plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
         var position = 0;

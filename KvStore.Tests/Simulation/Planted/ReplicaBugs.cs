@@ -84,7 +84,7 @@ internal static class ReplicaBugs
                 """)),
         new("expiry-by-wall-clock", "what an entry does depends on no clock",
             new PlantedEdit(ApplyQueue, "writes.IsAwaited(index, term)", "(Planted.WallMs = shard.Context.Clock.WallMs) > 0 && writes.IsAwaited(index, term)"),
-            new PlantedEdit(WriteEntry, "(long)(entry.LogTime >> 16)", "Planted.WallMs")),
+            new PlantedEdit(WriteEntry, "entry.TimeMs", "Planted.WallMs")),
         new("lose-parked-entry", "an entry that waits for the disk is applied after all",
             new PlantedEdit(
                 ApplyQueue, "Park(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited));\n                return;",
@@ -108,7 +108,7 @@ internal static class ReplicaBugs
         new("hash-of-a-later-state", "replicas are compared as they are after one entry",
             new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaReader.cs", "_records ??= state.OpenFromDisk();", "_records ??= store.PinState().Open();")),
         new("hash-without-values", "a value that differs is found",
-            new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaDigest.cs", "!info.IsDead((long)(records.State.LogTime >> 16))", "false"))
+            new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaDigest.cs", "!info.IsDead(HybridTime.MsOf(records.State.LogTime))", "false"))
         {
             Story = "DifferentReplicaTests",
         },

@@ -89,7 +89,7 @@ internal sealed class Export(ulong id, LocalReplica from, PinnedState pinned, Lo
             {
                 Key = records.Key,
                 Value = isAbsent ? [] : records.Value,
-                WrittenAtMs = info.Revision.Timestamp.Ticks >> 16,
+                WrittenAtMs = (ulong)info.Revision.Timestamp.WallMs,
                 ExpiresAtMs = isAbsent ? 0 : (ulong)info.ExpiresAtMs,
                 IsDeletion = isAbsent,
             }.Write(ref writer);

@@ -252,7 +252,7 @@ internal sealed class HealthReporter(
         var oldest = replicaMap.Shards.Select(shard => shard.MergeQueues.OldestTicks).Append(context.Counters.OldestOldWalWrite)
             .Where(time => time > 0).DefaultIfEmpty().Min();
         if (oldest == 0) return 0;
-        var ageMs = context.Clock.WallMs - (long)(oldest >> 16);
+        var ageMs = context.Clock.WallMs - HybridTime.MsOf(oldest);
 
         // The log's time may be ahead of the clocks, and then says nothing about age.
         if (ageMs <= 0 && Volatile.Read(ref _detachedSinceNs) is > 0 and var since) ageMs = (context.Clock.BootTimeNs - since) / 1_000_000;

@@ -96,7 +96,7 @@ internal sealed record EtcdHistoryRow(LogIndex Index, List<HistoryChange>? Chang
     /// <summary>Moves the newest row to its slot, below feature level 3.</summary>
     public static void PutInSlot(IRecordWriter store, in CommittedEntry entry, long revision, byte[] row)
     {
-        var expiring = new RecordInfo(entry.Revision, (long)(entry.LogTime >> 16) + SlotMs, IsTombstone: false);
+        var expiring = new RecordInfo(entry.Revision, entry.TimeMs + SlotMs, IsTombstone: false);
         store.PutSystem(entry.Version.Index, SlotKeyOf(revision), row, expiring with { Revisions = new KeyRevisions(0, revision, 0) });
     }
 }

@@ -122,6 +122,6 @@ internal sealed class EtcdHistoryView
             : view.FindInMemory(key, includeOverlay: false, maxBytes, out info, out value);
         NeedsWorker |= lookup == Lookup.NeedsDisk;
         isUnread = lookup == Lookup.ValueTooLarge;
-        return lookup is not (Lookup.Absent or Lookup.NeedsDisk) && !info.IsDead((long)(view.LogTime >> 16));
+        return lookup is not (Lookup.Absent or Lookup.NeedsDisk) && !info.IsDead(HybridTime.MsOf(view.LogTime));
     }
 }

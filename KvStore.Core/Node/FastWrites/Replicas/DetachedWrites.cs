@@ -62,7 +62,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
             replica.Store.Overlay.PublishDetached();
         }
 
-        queue.Keep(time, seen, operations, replaced, takenAt: (ulong)Math.Max(0, shard.Context.Clock.WallMs) << 16);
+        queue.Keep(time, seen, operations, replaced, takenAt: HybridTime.TicksOf(Math.Max(0, shard.Context.Clock.WallMs)));
         if (raft.Commit != replica.LoggedCommit) shard.Log.AddHardState(replica, raft.HardState);
         Interlocked.Increment(ref shard.Context.Counters.DetachedTaken);
         _unsynced.Add(write);

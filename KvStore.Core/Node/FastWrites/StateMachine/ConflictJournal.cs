@@ -23,7 +23,7 @@ internal static class ConflictJournal
     {
         var value = new ByteBuffer();
         conflict.Encode(value);
-        var untilMs = (long)((entry.Timestamp.Ticks >> 16) + RetentionMs);
+        var untilMs = entry.Timestamp.WallMs + (long)RetentionMs;
         store.PutSystem(entry.Version.Index, KeyOf(entry.Version.Index.Value, (ushort)operation), value.Written, new RecordInfo(entry, untilMs, false));
         store.RetainedBytes += value.Length;
     }

@@ -37,7 +37,7 @@ internal static class MergeApplier
 
         // A node whose clock ran ahead would otherwise win for as long as it was ahead, even against nodes that have seen its write.
         var merged = new Revision(version, write.Timestamp with { Ticks = Math.Min(write.Time, header.Ticks) });
-        var (gcHorizon, nowMs) = (store.GcHorizon, (long)(logTime >> 16));
+        var (gcHorizon, nowMs) = (store.GcHorizon, HybridTime.MsOf(logTime));
         var reason = ReasonAgainst(merged.Timestamp, write.Seen, gcHorizon, payload, records);
         var position = 0;
         foreach (var operation in EntryOperations.OfMerge(payload))

@@ -58,7 +58,7 @@ internal sealed class MergeRecords : EntryRecords
         }
 
         using var view = store.Pin();
-        var nowMs = (long)(Math.Max(view.LogTime, _entryTicks) >> 16);
+        var nowMs = HybridTime.MsOf(Math.Max(view.LogTime, _entryTicks));
         var capacity = Limits.ValueBytes;
         ReplacesTooMuch = false;
         for (var i = 0; i < _found.Length; i++)

@@ -44,7 +44,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.CompleteMs);
 
         // A compaction may have dropped the value of a record that has expired since.
-        if (stored is not null && info.IsDead((long)(view.Records.LogTime >> 16))) stored = stored with { Value = null, UnreadBytes = 0 };
+        if (stored is not null && info.IsDead(HybridTime.MsOf(view.Records.LogTime))) stored = stored with { Value = null, UnreadBytes = 0 };
         RecordedChange[] changes = stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : [];
         _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes));
     }

@@ -32,7 +32,7 @@ internal sealed class KeyHistoryPolicyEntry : EntryHandler
         store.Skip(entry.Payload.Length);
         var wanted = WantedIn(entry.Payload);
         if (wanted.Version <= current.Version) return true;
-        var (index, nowMs) = (entry.Version.Index.Value, (long)(entry.LogTime >> 16));
+        var (index, nowMs) = (entry.Version.Index.Value, entry.TimeMs);
         KeyHistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, Continued) });
         return true;
 

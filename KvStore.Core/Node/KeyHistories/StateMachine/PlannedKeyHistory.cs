@@ -117,7 +117,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, KeyHistoryNote note, uint number)
     {
-        var (nowMs, policy) = ((long)(entry.LogTime >> 16), planned.Policy!);
+        var (nowMs, policy) = (entry.TimeMs, planned.Policy!);
         var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
         var wasLive = head is null ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
         if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change) return;
@@ -185,7 +185,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var policy = current.Find(head.Key);
         var excess = head.ExcessAt(policy, cutoff);
         if (excess == 0) return;
-        var lastMs = Math.Max(head.Items[^1].TimeMs, head.LiveUntilMs <= (long)(entry.LogTime >> 16) ? head.LiveUntilMs : 0);
+        var lastMs = Math.Max(head.Items[^1].TimeMs, head.LiveUntilMs <= entry.TimeMs ? head.LiveUntilMs : 0);
         var isForgotten = excess == head.Items.Count && !head.IsOrphanOf(policy) && lastMs > policy!.CompleteMs;
 
         _bytes -= head.Bytes;

@@ -109,7 +109,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
     }
 
     /// <summary>As <see cref="Runtime.ClusterTime.ExpiryNowMs"/>, with one reading of the clock for the whole reply.</summary>
-    private ulong TimeMs(ulong logTime) => Math.Max(logTime >> 16, (ulong)_wallMs);
+    private ulong TimeMs(ulong logTime) => Math.Max((ulong)HybridTime.MsOf(logTime), (ulong)_wallMs);
 
     private PartitionChanges Elsewhere(PartitionId partition) =>
         new() { Position = new FeedPosition(partition.Value), IsElsewhere = true, Primary = coordinator.Heartbeats.LeaderHint(partition).Value };

@@ -21,7 +21,7 @@ internal static class ConflictDocument
             .Bytes("key", conflict.Key.Span)
             .Text("reason", WordOf(conflict.Reason))
             .Text("node", names[conflict.Node])
-            .Moment("written_at", (long)(conflict.Ticks >> 16))
+            .Moment("written_at", WireRevision.MsOf(conflict.Ticks))
             .Flag("deletion", conflict.IsDeletion)
             .Moment("expires_at", conflict.ExpiresAtMs == 0 ? null : (long)conflict.ExpiresAtMs)
             .Revision(conflict.Winner);
@@ -84,7 +84,7 @@ internal static class ConflictDocument
         _ => "replaces_too_much",
     };
 
-    private static string WrittenAt(Conflict conflict) => DocumentWriter.MomentText((long)(conflict.Ticks >> 16));
+    private static string WrittenAt(Conflict conflict) => DocumentWriter.MomentText(WireRevision.MsOf(conflict.Ticks));
 
     private static string ValueText(ReadOnlySpan<byte> value) =>
         value.Length <= MaxShownBytes ? KeyText.Display(value) : $"{KeyText.Display(value[..MaxShownBytes])}... ({HumanText.Bytes((ulong)value.Length)})";
