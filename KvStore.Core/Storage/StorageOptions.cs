@@ -10,7 +10,7 @@ public sealed record StorageOptions
 
     /// <summary>
     /// The memtables are also flushed after this much log, or four times <see cref="MemTableBytes"/> if that is more, because a start replays the log since
-    /// the last flush. A lone write of a few bytes takes a whole page there.
+    /// the last flush. The log can grow faster than the memtables, because each sync fills up its last page.
     /// </summary>
     public long LoggedBytesPerFlush { get; init; } = 128L << 20;
 

@@ -16,7 +16,8 @@ internal static partial class ServiceUser
     public static void AssumeFor(string directory)
     {
         if (!Environment.IsPrivilegedProcess || FileStatus.Of($"{directory}/.") is not { Owner: not 0 and var owner }) return;
-        if (FindUser("kvd") is not (not 0 and var user) || Marshal.ReadInt32(user, UserAt) != owner) return;
+        var user = FindUser("kvd");
+        if (user == 0 || Marshal.ReadInt32(user, UserAt) != owner) return;
         if (SetGroup(Marshal.ReadInt32(user, GroupAt)) == 0 && SetUser(owner) == 0 && Directory.Exists(directory)) return;
 
         // The user cannot reach the directory by this path.

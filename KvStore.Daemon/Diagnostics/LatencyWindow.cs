@@ -1,4 +1,4 @@
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Diagnostics;

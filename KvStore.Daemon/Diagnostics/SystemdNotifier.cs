@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Systemd;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Diagnostics;

@@ -8,8 +8,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// All that a listener sees of the node. It offers no coordinator, so <see cref="Handle"/> is the only way to serve a request, and no listener can skip
-/// authorization. Any thread may call it.
+/// All that a listener sees of the node. <see cref="Handle"/> is the only way to serve a request, and authorizes it.
+/// The etcd listener authorizes its calls itself, and passes them on under its own identity. Any thread may call it.
 /// </summary>
 internal interface IListenerHost
 {

@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 

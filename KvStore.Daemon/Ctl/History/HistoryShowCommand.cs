@@ -32,7 +32,8 @@ internal sealed class HistoryShowCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var (key, prefix, since) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_since));
-        if (key is null == prefix is null) throw new UsageException("give either KEY or --prefix");
+        if (key is null && prefix is null) throw new UsageException("give either KEY or --prefix");
+        if (key is not null && prefix is not null) throw new UsageException("give either KEY or --prefix, not both");
         var name = key is null ? ValueSource.Text(prefix!, parse.GetValue(_keyBase64)) : ValueSource.Key(key, parse.GetValue(_keyBase64));
         if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
         if (since is not null) HistoryPoint.Check(_since.Name, since, takesRevision: false, context);

@@ -37,7 +37,8 @@ internal sealed class RollbackCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var (key, prefix, to) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_to));
-        if (key is null == prefix is null) throw new UsageException("give either KEY or --prefix");
+        if (key is null && prefix is null) throw new UsageException("give either KEY or --prefix");
+        if (key is not null && prefix is not null) throw new UsageException("give either KEY or --prefix, not both");
         if (prefix is not null && to is null) throw new UsageException("--prefix needs --to; 'kvctl history show --prefix PREFIX' lists the times");
         if (prefix is null && parse.GetValue(_skip)) throw new UsageException($"{_skip.Name} needs --prefix");
         if (prefix == "") throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Systemd;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 

@@ -1,5 +1,5 @@
 using CsCheck;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 using NUnit.Framework;
 using Shouldly;
 

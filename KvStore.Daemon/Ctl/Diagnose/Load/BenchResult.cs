@@ -1,4 +1,4 @@
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Load;
 

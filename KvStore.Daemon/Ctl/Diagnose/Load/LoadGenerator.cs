@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Load;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Systemd;
 
 namespace KvStore.Daemon.Ctl.Framework.Children;
 

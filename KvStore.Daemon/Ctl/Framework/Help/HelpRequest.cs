@@ -7,7 +7,7 @@ internal static class HelpRequest
 {
     public const string CommandMeaning = "the command to show help for (default: list all commands)";
 
-    /// <param name="words">The command asked for; none is the tool itself.</param>
+    /// <param name="words">The words of the command. Without any, the help is that of kvctl itself.</param>
     /// <param name="manual">All of the tool, as its manual page.</param>
     /// <exception cref="UsageException">There is no such command.</exception>
     public static string Answer(ToolCommand tool, string[] words, bool manual)

@@ -13,6 +13,7 @@ using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Ctl.Tool;
+using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;

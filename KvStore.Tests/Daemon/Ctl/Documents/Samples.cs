@@ -1,5 +1,5 @@
 using KvStore.Daemon.Ctl.Diagnose.Load;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace KvStore.Daemon.Reporting;
+namespace KvStore.Daemon.Measurement;
 
 /// <summary>
 /// Counts of durations in buckets of three significant digits (the bucket layout of HdrHistogram, Gil Tene): below 2,048 ns

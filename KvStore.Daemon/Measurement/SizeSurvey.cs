@@ -2,7 +2,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Reporting;
+namespace KvStore.Daemon.Measurement;
 
 /// <summary>
 /// Sums the counts of all partitions under a prefix. It merges their folders in key order, so its memory does not depend on how many there are.

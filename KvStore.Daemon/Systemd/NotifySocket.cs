@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 
-namespace KvStore.Daemon.Reporting;
+namespace KvStore.Daemon.Systemd;
 
 /// <summary>The socket of sd_notify(3), which takes datagrams of KEY=VALUE lines.</summary>
 internal sealed class NotifySocket : IDisposable
