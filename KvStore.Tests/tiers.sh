@@ -1,0 +1,129 @@
+#!/usr/bin/env bash
+# Runs a tier of tests in two groups, and sums up their results. build.sh sources it.
+
+# run_group FOLDER NAME FILTER [arguments]: runs the tests that match, and leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
+run_group() {
+  local results=$1/$2 filter=$3
+  shift 3
+  echo "<RunSettings><NUnit><TestOutputXml>$results</TestOutputXml></NUnit></RunSettings>" > "$results.runsettings"
+  # Status 8 means that no test matched, which a filter may cause in one of the groups.
+  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
+    --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
+}
+
+# Tells whether a process can take idle priority, and leave it again. That usually needs root.
+can_lower_priority() { chrt --idle 0 chrt --other 0 true 2> /dev/null; }
+
+# at_idle_priority COMMAND...: call it in the background, because the priority stays with the shell.
+at_idle_priority() {
+  if ! can_lower_priority; then "$@"; return; fi
+  chrt --idle --pid 0 "$BASHPID"
+  # Its builds get a compiler server of their own, which inherits the priority.
+  SharedCompilationId=kvd-idle "$@"
+}
+
+# process_tree PID: prints it and its descendants.
+process_tree() {
+  local child
+  echo "$1"
+  while IFS=/ read -r _ _ child _; do process_tree "$child"; done < <(grep -ls "^PPid:.$1\$" /proc/[0-9]*/status)
+}
+
+# for_background_processes COMMAND...: runs it with the pid of each process of this shell's running jobs.
+for_background_processes() {
+  local job pid
+  for job in $(jobs -rp); do
+    for pid in $(process_tree "$job"); do "$@" "$pid" 2> /dev/null || true; done
+  done
+}
+
+# skips FOLDER: prints "NAME: REASON" for each skipped test. The runner puts the reason on the next line.
+skips() {
+  awk '
+    name != "" { print name ": " (sub(/^ +(OneTimeSetUp: )?/, "") ? $0 : "no reason"); name = "" }
+    sub(/^skipped /, "") && sub(/ \([0-9][0-9dhms ]*\)$/, "") { name = $0 }' "$1"/{in-memory,real-time}.log
+}
+
+# print_slowest FOLDER
+print_slowest() {
+  echo "== The slowest fixtures, in seconds"
+  find "$1" -name '*.xml' -exec cat {} + |
+    sed -nE 's/.*<test-suite type="TestFixture".* fullname="KvStore\.Tests\.([^"]*)".* duration="([0-9]+).*/\2\t\1/p' | sort -rn | sed -n 1,15p
+}
+
+# print_failures FOLDER: often only the end of a long run is kept, so this repeats each failure briefly and lists the names last.
+print_failures() {
+  # The runner ends the line with a duration. Tests print other lines that begin with "failed".
+  local failure='^failed [^ ].* \([0-9][0-9dhms ]*\)$'
+  grep -q -E "$failure" "$1"/*.log || return 0
+  echo "== The failed tests"
+  grep -h --no-group-separator -A 12 -E "$failure" "$1"/*.log | cut -c 1-240 | sed 's/^/  /'
+  grep -h -E "$failure" "$1"/*.log | cut -c 1-240
+}
+
+# count FOLDER WORD: the sum of the lines "  WORD: N" with which the test runner ends.
+count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in seen && $1 == word { sum += $2 } END { print sum + 0 }' "$1"/*.log; }
+
+# Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
+run_tests() {
+  local tier='TestCategory!=Slow' filter='' arguments=()
+  while [[ $# != 0 ]]; do
+    case $1 in
+      --slow) tier='TestCategory=Slow' ;;
+      --filter=*) filter=${1#*=} ;;
+      --filter)
+        if [[ $# == 1 ]]; then usage >&2; exit 2; fi
+        filter=$2
+        shift
+        ;;
+      *) arguments+=("$1") ;;
+    esac
+    shift
+  done
+  need_sdk
+  need_linker
+  need_or_skip need openssl openssl
+  phase "compiling and analyzing the sources" dotnet build KvStore.Tests -c Release -nologo -v quiet
+  local results in_memory status=0 unexpected=0 passed
+  results=$(mktemp -d)
+
+  # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
+  # may drop a filter of names that selects very many tests, and then runs all of them.
+  # The in-memory tests need neither out/kvd nor a quiet machine. So they get the CPU time that the rest leaves.
+  at_idle_priority run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
+  in_memory=$!
+  # A background job does not see Ctrl-C.
+  # shellcheck disable=SC2064
+  trap "for_background_processes kill -KILL; rm -rf '$results'" EXIT
+  if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
+  RunAnalyzers=false phase "compiling to native code" build_if_older
+  # At normal priority, they would disturb the real-time tests.
+  can_lower_priority || wait "$in_memory" || status=$?
+  run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  if can_lower_priority; then
+    # On a busy machine, idle priority would starve them. .NET gives it to each new thread again, so this repeats.
+    while [[ -n $(jobs -rp) ]]; do
+      for_background_processes chrt --all-tasks --other --pid 0
+      sleep 2
+    done
+    wait "$in_memory" || status=$?
+  fi
+
+  print_slowest "$results"
+  echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
+  if [[ $tier != TestCategory=Slow ]]; then
+    echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium,"
+    echo "systemd, containers and packaging. './build.sh test --slow' runs them."
+  fi
+  skips "$results" | sed '1i == The skipped tests'
+  if [[ -n ${KVD_ALLOWED_SKIPS:-} ]]; then
+    skips "$results" | { grep -vEf <(grep -vE '^(#|$)' "$KVD_ALLOWED_SKIPS") || true; } |
+      sed 's/.*/failed by skipping & (0ms)/' > "$results/skips.log"
+    unexpected=$(wc -l < "$results/skips.log")
+  fi
+  print_failures "$results"
+  passed=$(count "$results" succeeded)
+  echo "$passed passed, $(($(count "$results" failed) + unexpected)) failed"
+  if [[ $status == 0 && ($passed == 0 || $unexpected != 0) ]]; then status=1; fi
+  return "$status"
+}

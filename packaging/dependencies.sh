@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# Installs the programs that builds, tests and benchmarks need. build.sh sources it.
+
+# Installs Debian packages, or says which command would.
+apt_install() {
+  if ! command -v apt-get > /dev/null; then fail "please install: $*"; fi
+  if [[ $(id -u) != 0 ]]; then fail "please run: sudo apt-get install -y $*"; fi
+  say "installing with apt: $*"
+  export DEBIAN_FRONTEND=noninteractive
+  apt-get install -y -qq "$@" > /dev/null || { apt-get update -qq && apt-get install -y -qq "$@" > /dev/null; }
+}
+
+# need COMMAND PACKAGE...: the packages, unless the command is there.
+need() {
+  local command=$1
+  shift
+  command -v "$command" > /dev/null || apt_install "$@"
+}
+
+need_sdk() {
+  command -v dotnet > /dev/null && dotnet --version > /dev/null 2>&1 && return
+  if command -v apt-get > /dev/null; then
+    if [[ $(id -u) == 0 ]]; then apt-get update -qq > /dev/null; fi
+    if [[ -n $(apt-cache search --names-only '^dotnet-sdk-10\.0$') ]]; then
+      apt_install dotnet-sdk-10.0
+      return
+    fi
+  fi
+  fail "the .NET SDK 10.0 is needed and no package source offers it: https://learn.microsoft.com/dotnet/core/install/linux"
+}
+
+# The native compiler links with a C compiler, against the C library's start files.
+need_linker() {
+  if echo 'int main(void) { return 0; }' | cc -x c - -o /dev/null 2> /dev/null; then return; fi
+  apt_install gcc libc6-dev
+}
+
+# As apt_install, but no package starts its service: tests and benchmarks run their own.
+apt_install_idle() (
+  policy=/usr/sbin/policy-rc.d
+  if [[ $(id -u) == 0 && ! -e $policy ]]; then
+    # The trap also covers an interrupt. As long as the file is there, no package starts its service on this host.
+    trap 'rm -f "$policy"' EXIT
+    printf '#!/bin/sh\nexit 101\n' > "$policy"
+    chmod +x "$policy"
+  fi
+  apt_install "$@"
+)
+
+need_package_tools() {
+  need dpkg-deb dpkg
+  need readelf binutils
+  need jq jq
+}
+
+need_rpm_tools() {
+  need rpmbuild rpm
+  need rpmlint rpmlint
+}
+
+# need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.
+need_or_skip() { ("$@") || say "the tests that need it will be skipped"; }
+
+# need_dotnet_tool COMMAND PACKAGE VERSION: out/tools/COMMAND
+need_dotnet_tool() {
+  [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
+}
+
+need_slow_test_tools() {
+  need_package_tools
+  need apt-ftparchive apt-utils
+  need gpg gpg
+  need git git
+  [[ -f /usr/share/zoneinfo/Europe/Dublin ]] || apt_install tzdata
+  need_dotnet_tool nswag NSwag.ConsoleCore 14.8.0
+  need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
+  need_rpm_tools
+  if [[ $(id -u) != 0 ]]; then return; fi
+  local tool
+  for tool in ip:iproute2 mkfs.ext4:e2fsprogs chromium curl node:nodejs python3 rclone wget; do
+    need_or_skip need "${tool%:*}" "${tool#*:}"
+  done
+  command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
+  [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
+    need_or_skip apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql
+  # Patroni's etcd client needs this for TLS, but no package depends on it.
+  [[ -d /usr/lib/python3/dist-packages/idna ]] || need_or_skip apt_install python3-idna
+  [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || need_or_skip apt_install_idle systemd nginx
+  [[ -x /usr/bin/podman && -x /usr/bin/podman-compose && -x /usr/sbin/runc && -x /usr/lib/podman/aardvark-dns && -x /usr/sbin/iptables ]] ||
+    need_or_skip apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables
+}
+
+need_peers() {
+  local missing=()
+  command -v etcd > /dev/null || missing+=(etcd-server)
+  command -v etcdctl > /dev/null || missing+=(etcd-client)
+  command -v redis-server > /dev/null || missing+=(redis-server)
+  if [[ ${#missing[@]} != 0 ]]; then apt_install_idle "${missing[@]}"; fi
+}
