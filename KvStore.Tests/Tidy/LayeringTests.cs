@@ -41,15 +41,18 @@ public sealed partial class LayeringTests
         ("Core.Node.Recovery", NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas")),
         ("Core.Node.Cluster", NodeLayers("Runtime", "DataDirectory", "Replicas", "Snapshots")),
         ("Core.Node.Gc", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster")),
+        ("Core.Node.Retention", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster")),
         ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Etcd", "Replicas", "Cluster", "Gc", "Scrub")),
         ("Core.Node", AllNodeLayers),
         ("Core.Legacy", NodeLayers("DataDirectory")),
         ("Daemon.Notation", []),
         ("Daemon.Config", ["Protocol", "Daemon.Notation"]),
-        ("Daemon.Reporting", ["Protocol"]),
+        ("Daemon.Systemd", []),
+        ("Daemon.Measurement", ["Protocol"]),
+        ("Daemon.Reporting", ["Protocol", "Daemon.Measurement"]),
         ("Daemon.Input", ["Protocol", "Daemon.Notation", "Daemon.Reporting"]),
         ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
-        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting", "Daemon.Input", "Daemon.Backup"]),
+        ("Daemon.Ctl", ["Protocol", .. Daemon("Notation", "Config", "Systemd", "Measurement", "Reporting", "Input", "Backup")]),
         ("Daemon.Kvctl", ["Daemon.Ctl"]),
         ("Daemon.Diagnostics", ServerLayers("Reporting")),
         ("Daemon.Framing", ServerLayers()),
@@ -66,6 +69,16 @@ public sealed partial class LayeringTests
     /// <summary>The node's context holds the transport, and the transport uses the context's fair queues. So the two folders are one layer.</summary>
     private static readonly Dictionary<string, string> SameLayer = new() { ["Core.Node.Transport"] = "Core.Node.Runtime" };
 
+    /// <summary>The folders of the features. In Core, each subfolder belongs to the layer of its name.</summary>
+    private static readonly string[] Features =
+    [
+        .. "Backup Etcd FastWrites KeyHistories Leases Tracing Watches".Split(' ').Select(name => $"KvStore.Core.Node.{name}."),
+        .. "Backup Cluster Data Diagnose History Services Tokens Tool".Split(' ').Select(name => $"KvStore.Daemon.Ctl.{name}."),
+    ];
+
+    /// <summary>What other features may use: merges and etcd's writes are recorded, and etcd's leases are kvd's.</summary>
+    private static readonly string[] Exported = ["KeyHistoryNote", "KeyHistoryState", "Lease", "LeaseQuota", "LeaseRecords", "LeaseScan"];
+
     /// <summary>The top-level types of each namespace.</summary>
     private static readonly ILookup<string, string> TypesIn = SourceFiles.With(".cs")
         .SelectMany(file => TypeDeclaration().Matches(file.Text).Select(match => (Namespace: NamespaceOf(file) ?? "", Type: match.Groups[1].Value)))
@@ -74,7 +87,7 @@ public sealed partial class LayeringTests
     private static readonly string[] WithoutAsync = ["KvStore.Core/Raft/", "KvStore.Core/Ring/", "KvStore.Core/Storage/"];
 
     private static string[] AllNodeLayers =>
-        NodeLayers("Runtime", "DataDirectory", "StateMachine", "Etcd", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Requests");
+        NodeLayers("Runtime", "DataDirectory", "StateMachine", "Etcd", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Retention", "Requests");
 
     [Test]
     public void The_layers_form_no_cycle() =>
@@ -106,7 +119,9 @@ public sealed partial class LayeringTests
     [Test]
     public void Namespaces_follow_the_folders()
     {
+        // A public type of Core keeps its released namespace in the folder of its feature.
         var wrong = SourceFiles.With(".cs")
+            .Where(f => !(f.Project == "KvStore.Core" && FeatureOf(f.Path) is not null && f.Text.Contains("\npublic ")))
             .Where(f => NamespaceOf(f) is { } name && !NamespacesFor(Path.GetDirectoryName(f.Path)!.Replace('/', '.')).Contains(name))
             .Select(f => $"{f.Path}: {NamespaceOf(f)}");
         wrong.ShouldBeEmpty();
@@ -130,6 +145,17 @@ public sealed partial class LayeringTests
     [TestCase("KvStore.Core/Node/Replicas/X.cs", "namespace KvStore.Core.Node.Replicas;", "KvNode node = null;")]
     public void A_name_from_above_is_found(string path, string first, string second) =>
         Violations(new SourceFile(path, $"{first}\n{second}\n")).ShouldHaveSingleItem();
+
+    [Test]
+    public void No_feature_uses_the_internals_of_another() => SourceFiles.With(".cs").SelectMany(ForeignUses).ShouldBeEmpty();
+
+    [TestCase("KvStore.Core/Node/Etcd/X.cs", "KvStore.Core.Node.KeyHistories.StateMachine", "KeyHistoryHead", true)]
+    [TestCase("KvStore.Core/Node/Etcd/X.cs", "KvStore.Core.Node.KeyHistories.StateMachine", "KeyHistoryNote", false)]
+    [TestCase("KvStore.Daemon/Ctl/Data/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", true)]
+    [TestCase("KvStore.Daemon/Ctl/Framework/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", true)]
+    [TestCase("KvStore.Daemon/Ctl/History/Documents/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", false)]
+    public void An_internal_type_of_another_feature_is_found(string path, string imported, string type, bool isFound) =>
+        ForeignUses(new SourceFile(path, $"using {imported};\n{type} x;\n")).Any().ShouldBe(isFound);
 
     [Test]
     public void Comments_and_own_names_are_no_violation() =>
@@ -158,7 +184,25 @@ public sealed partial class LayeringTests
         ["Protocol", "Core.Primitives", "Core.Io", "Core.Storage", "Core.Ring", "Core.Raft", .. folders.Select(folder => $"Core.Node.{folder}")];
 
     private static string[] ServerLayers(params string[] folders) =>
-        [.. AllNodeLayers, "Core.Node", "Core.Legacy", "Daemon.Notation", "Daemon.Config", .. folders.Select(folder => $"Daemon.{folder}")];
+        [.. AllNodeLayers, "Core.Node", "Core.Legacy", .. Daemon(["Notation", "Config", "Systemd", "Measurement", .. folders])];
+
+    private static IEnumerable<string> Daemon(params string[] folders) => folders.Select(folder => $"Daemon.{folder}");
+
+    private static string? FeatureOf(string pathOrNamespace) => Features.FirstOrDefault($"{pathOrNamespace.Replace('/', '.')}.".StartsWith);
+
+    /// <summary>The store calls its features. Of kvctl, only the tree of commands and the list of schemas do.</summary>
+    private static IEnumerable<string> ForeignUses(SourceFile file)
+    {
+        var own = FeatureOf(file.Path);
+        var isBelowFeatures = file.Path.Contains("Daemon/Ctl/Framework/") || file.Path.Contains("Daemon/Ctl/Shared/");
+        if (own is null && (!isBelowFeatures || file.Project != "KvStore.Daemon")) return [];
+        var code = string.Join('\n', file.Lines.Select(line => Code(line.Text)));
+        var foreign = FullName().Matches(code).Select(match => match.Value).Where(name => (FeatureOf(name) ?? own) != own);
+        var types = foreign.SelectMany(name => TypesIn.Contains(name) ? TypesIn[name].Intersect(Names()) : [name]);
+        return types.Except(Exported).Select(type => $"{file.Path} uses {type}");
+
+        IEnumerable<string> Names() => SimpleName().Matches(code).Select(match => match.Value);
+    }
 
     private static IEnumerable<string> Violations(SourceFile file)
     {
@@ -191,7 +235,13 @@ public sealed partial class LayeringTests
     private static string[] NamespacesFor(string folder) =>
         folder.EndsWith(".Legacy", StringComparison.Ordinal) ? [folder, folder[..^".Legacy".Length]] : [folder];
 
-    private static string? LayerOf(string name) => Layers.Select(layer => layer.Name).Concat(SameLayer.Keys)
+    private static string? LayerOf(string name) =>
+        FeatureOf(name) is { } feature && feature.StartsWith("KvStore.Core.", StringComparison.Ordinal)
+        && name.Length > feature.Length && ListedLayerOf($"KvStore.Core.Node.{name[feature.Length..]}") is { } layer and not "Core.Node"
+            ? layer
+            : ListedLayerOf(name);
+
+    private static string? ListedLayerOf(string name) => Layers.Select(layer => layer.Name).Concat(SameLayer.Keys)
         .Where(layer => $"{name}.".StartsWith($"KvStore.{layer}.", StringComparison.Ordinal))
         .MaxBy(layer => layer.Length) is { } found ? SameLayer.GetValueOrDefault(found, found) : null;
 
