@@ -299,6 +299,12 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>Whether all local replicas have been up to date at least once since the start.</summary>
     public bool HasCaughtUp => _health.HasCaughtUp;
 
+    /// <summary>
+    /// Whether this node and its live peers are a quorum of most partitions. A preferred zone, or the nodes that remain
+    /// after repairs, may be that without a majority of the members.
+    /// </summary>
+    internal bool ReachesMostQuorums => Topology.Wanted.HasMostQuorums(IsAlive);
+
     /// <summary>Whether this node and its live peers form a majority of the members.</summary>
     public bool ReachesMajority => Topology.Members is var members && members.Count(member => IsAlive(member.Id)) * 2 > members.Length;
 
@@ -364,7 +370,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private NodeContext ContextOf(NodeSeams seams, NodeOptions options, NodeIdentity identity, NodeId self, Topology topology)
     {
-        var time = new ClusterTime(seams.Clock, topology.Members.Length, options.MaxClockSkewMs, options.TimeoutMs);
+        var time = new ClusterTime(seams.Clock, topology.PresentCount, options.MaxClockSkewMs, options.TimeoutMs);
         return new NodeContext
         {
             Self = self,

@@ -48,4 +48,12 @@ public sealed class Placement
     /// <summary>The replicas that must be copied, with the nodes that get them.</summary>
     internal IEnumerable<(PartitionId Partition, NodeId Node)> Moved(Placement previous) => Partitions.SelectMany(partition =>
         NodesOf(partition).ToArray().Where(node => !previous.NodesOf(partition).Contains(node)).Select(node => (partition, node)));
+
+    /// <summary>Whether the given nodes have a majority of the replicas of most partitions.</summary>
+    internal bool HasMostQuorums(Func<NodeId, bool> isCounted)
+    {
+        var quorums = Enumerable.Range(0, PartitionCount).Count(partition =>
+            NodesOf(new PartitionId((ushort)partition)).ToArray().Count(isCounted) * 2 > Topology.ReplicasPerPartition);
+        return quorums * 2 > PartitionCount;
+    }
 }

@@ -74,6 +74,9 @@ public sealed class Topology
     /// <summary>In the order of their ids.</summary>
     public ImmutableArray<ClusterMember> Members { get; }
 
+    /// <summary>How many members are not absent.</summary>
+    internal int PresentCount => Members.Count(member => !member.Absence.IsAbsent);
+
     /// <summary>The nodes that should hold each partition.</summary>
     public Placement Wanted { get; }
 

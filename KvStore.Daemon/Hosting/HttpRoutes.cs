@@ -74,7 +74,8 @@ internal static class HttpRoutes
         var (health, self) = (host.Node?.Health, host.Node?.Self.Value ?? 0);
         (string Name, bool Ok)[] checks =
         [
-            ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { ReachesMajority: true }),
+            ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null),
+            ("majority_heard", host.Node is { ReachesMajority: true } or { ReachesMostQuorums: true }),
             ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }),
             ("has_replicas", host.Node is { Coordinator.Health.HasItsReplicas: true }), ("one_cluster", health is not { HasTwoClusters: true }),
             ("quorum_can_write", health is null || CanMostlyWrite(health)), ("not_stopping", !host.IsDraining),

@@ -27,6 +27,23 @@ internal sealed class RepairTests
     }
 
     [Test]
+    public void Half_of_the_members_are_ready_and_agree_on_the_time_when_the_others_are_absent()
+    {
+        using var scene = new SiteScene("aaabbb", preferred: ["a"]);
+        foreach (var node in (int[])[4, 5, 6]) scene.Cluster.Crash(node);
+        scene.Pass(5);
+        scene.Cluster.Running.ShouldAllBe(node => node.ReachesMostQuorums && !node.ReachesMajority);
+        scene.Change(new ChangeRequest.Repair([]));
+        scene.AwaitRepairOf("4 5 6");
+        scene.Cluster.Crash(1);
+        scene.Cluster.Restart(1);
+        scene.Await(() => scene.Cluster[1].Coordinator.ThisNode.Clock.IsAgreed);
+        scene.Cluster.Crash(2);
+        scene.Cluster.Crash(3);
+        scene.Await(() => !scene.Cluster[1].ReachesMostQuorums);
+    }
+
+    [Test]
     public void A_restart_within_the_default_timeout_copies_nothing()
     {
         using var scene = new SiteScene("----", options: SimCluster.SmallOptions);

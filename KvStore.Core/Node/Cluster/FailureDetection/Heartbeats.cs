@@ -233,7 +233,7 @@ internal sealed class Heartbeats : IDisposable
             _leaders.DropClaims(peer.Id);
         }
 
-        _context.Clock.SetMembers(topology.Members.Length, node => _peers.TryGetValue(node, out _));
+        _context.Clock.SetMembers(topology.PresentCount, node => _peers.TryGetValue(node, out _));
     }
 
     private void SendIfDue(long now)
