@@ -69,10 +69,22 @@ public static class Change
     private static ChangeResult Join(Topology topology, NewMember node, ClusterView view)
     {
         if (Known(topology, node) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
+        RequireZone(topology, node);
         var joining = MemberOf(node, topology, replaced: null) with { Team = Teams.Incomplete(topology.Members, topology.Layout) };
         var members = topology.Members.Add(joining);
         var wanted = Placed(topology, members, view.Held(topology), reunites: joining.Team != 0);
         return Begin(topology, OperationKind.Join, joining, successor: null, members, wanted, view);
+    }
+
+    /// <summary>One member without a zone would turn off the zone rules of the whole cluster.</summary>
+    private static void RequireZone(Topology topology, NewMember node)
+    {
+        if (node.Zone.Length > 0 || topology.Level.Number < FeatureLevel.Sites) return;
+        var zones = topology.Members.Where(member => !member.IsLeaving).Select(member => member.Zone).Distinct().ToList();
+        if (zones.Contains("") || (zones.Count < 2 && topology.Layout.PreferredZones.IsEmpty)) return;
+        throw new ChangeRefusedException(
+            $"{node.Name} needs a zone, because the members are in {Spoken.And(zones)}. "
+            + "Set node.zone on it, and restart it before it joins. For a plan, give --zone");
     }
 
     private static ChangeResult Leave(Topology topology, ClusterMember leaving, OperationKind kind, ClusterView view)

@@ -33,6 +33,18 @@ internal static class Spread
             "Run 'sudo kvctl cluster rebalance --zone NODE=ZONE', with one --zone for each.");
     }
 
+    /// <summary>Says that neither of two zones may fail, and what to do. Null unless a preference would change that.</summary>
+    public static (string What, string Advice)? UnpreferredOf(TopologyReply topology)
+    {
+        if (topology.PreferredZones.Count > 0 || topology.Level.Number < FeatureLevel.Sites) return null;
+        var zones = topology.Members.Where(member => member.State != MemberState.Leaving)
+            .CountBy(member => member.Zone).OrderByDescending(zone => zone.Value).ToList();
+        if (zones.Count != 2 || zones.Exists(zone => zone.Key.Length == 0 || zone.Value < 2)) return null;
+        return (
+            "Neither zone may fail, because none is preferred",
+            $"To survive the loss of zone {zones[1].Key}, run 'sudo kvctl cluster rebalance --prefer-zone {zones[0].Key}'.");
+    }
+
     public static int Broken(TopologyReply topology)
     {
         if (topology.Members.Any(member => member.State != MemberState.Leaving && member.Zone.Length == 0)) return 0;

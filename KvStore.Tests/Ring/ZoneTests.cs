@@ -52,6 +52,15 @@ internal sealed class ZoneTests
     }
 
     [Test]
+    public void A_node_without_a_zone_cannot_turn_the_zone_rules_off()
+    {
+        var join = new ChangeRequest.Join(SettledCluster.Node("n4", ""));
+        Should.Throw<ChangeRefusedException>(() => SettledCluster.Of("aab", partitions: 64).Apply(join))
+            .Message.ShouldStartWith("n4 needs a zone, because the members are in a and b. Set node.zone");
+        SettledCluster.Of("aaa", partitions: 64).Apply(join).Warnings.ShouldHaveSingleItem().ShouldContain("n4 has no zone");
+    }
+
+    [Test]
     public void A_replacement_in_another_zone_restores_the_spread()
     {
         var cluster = SettledCluster.Of("aaabc");

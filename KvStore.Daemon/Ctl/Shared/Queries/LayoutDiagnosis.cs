@@ -21,6 +21,7 @@ internal static class LayoutDiagnosis
     public static IEnumerable<DoctorFinding> OfZones(TopologyReply topology)
     {
         if (Spread.UnlabelledOf(topology) is { } unlabelled) yield return new(unlabelled.What, unlabelled.Advice);
+        if (Spread.UnpreferredOf(topology) is { } even) yield return new(even.What, even.Advice);
         if (Spread.FaultOf(topology) is { } fault) yield return new(fault.What, fault.Advice);
     }
 

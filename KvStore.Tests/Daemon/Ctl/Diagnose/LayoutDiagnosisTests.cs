@@ -62,7 +62,9 @@ internal sealed class LayoutDiagnosisTests
     [TestCase("---ab", "n1, n2 and n3 have no zone, so replicas are not spread over zones")]
     [TestCase("-----", null)]
     [TestCase("abcab", null)]
-    public void Members_without_a_zone_are_named_if_others_have_one(string zones, string? said) =>
+    [TestCase("aaab", null)]
+    [TestCase("aaabb", "Neither zone may fail, because none is preferred")]
+    public void A_missing_zone_or_preference_is_named(string zones, string? said) =>
         LayoutDiagnosis.Of(Reported.HealthOf(Reported.Cluster(zones))).Select(finding => finding.What)
             .SingleOrDefault().ShouldBe(said);
 
