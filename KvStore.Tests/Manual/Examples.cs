@@ -17,8 +17,8 @@ internal static class Examples
     /// <summary>The guide's store for Data Protection keys.</summary>
     public static string KeyRing => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[1];
 
-    /// <summary>The guide's test fixture.</summary>
-    public static string Fixture => BlocksOf(Read(Guide).Split(FilesHeading)[1], "csharp")[^1];
+    /// <summary>The fixture that starts a test cluster.</summary>
+    public static string Fixture => BlocksOf(Read("docs/how-to/start-a-test-cluster.md"), "csharp").Single();
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(SourceFiles.Root, path));
 

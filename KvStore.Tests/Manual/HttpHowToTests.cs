@@ -37,7 +37,7 @@ internal sealed class HttpHowToTests
     {
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         Operate("put", "shop/1", "book");
-        Run(_page["setup.sh"]);
+        Run(new HowTo("secure.md")["credentials.sh"]);
     }
 
     [SetUp]
@@ -193,7 +193,7 @@ internal sealed class HttpHowToTests
     {
         Require("prometheus");
         var page = new HowTo("monitor.md");
-        Run(page["setup.sh"]);
+        Run(page.Credentials() + "cp ca.pem kvd-ca.pem; mv prometheus.token kvd.token");
         var file = Path.Combine(_directory, "prometheus.yml");
         File.WriteAllText(file, Localized(page["/etc/prometheus/prometheus.yml"]) + "global: { scrape_interval: 1s }\n");
         File.Copy(Path.Combine(SourceFiles.Root, "packaging/monitoring/alerts.yml"), Path.Combine(_directory, "kvd-alerts.yml"));

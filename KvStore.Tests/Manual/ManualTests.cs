@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvStore.Tests.Systemd;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -41,6 +42,12 @@ public sealed partial class ManualTests
         blocks.Length.ShouldBe(6);
         foreach (var block in blocks) source.ShouldContain(string.Join('\n', Lines(block)), Case.Sensitive);
     }
+
+    [TestCase("monitor.md", "token create prometheus --role monitor > prometheus.token")]
+    [TestCase("move-from-etcd.md", "token create shop --prefix '{etcd}/shop/' > shop.token")]
+    [TestCase("run-patroni.md", "token create patroni --prefix '{etcd}/service/' > patroni.token")]
+    public void The_shared_recipe_creates_the_token_of_a_guide(string page, string command) =>
+        new HowTo(page).Credentials().ShouldContain(command);
 
     [Test]
     public void Cited_pages_exist()

@@ -12,6 +12,18 @@ internal sealed partial class HowTo(string page)
     public string this[string name] => Block().Matches(_text).SingleOrDefault(block => block.Groups["name"].Value == name)?.Groups["file"].Value
         ?? throw new InvalidOperationException($"{page} has no block that begins with '# {name}'");
 
+    /// <summary>Returns the script of secure.md that saves the CA and a token, changed to the token that this page names.</summary>
+    public string Credentials()
+    {
+        var token = Token().Matches(_text).Single();
+        return new HowTo("secure.md")["credentials.sh"]
+            .Replace("shop.token", $"{token.Groups["name"].Value}.token")
+            .Replace("token create shop --prefix shop/", token.Groups["command"].Value);
+    }
+
+    [GeneratedRegex(@"#save-the-ca-and-a-token\), with `(?<command>token create (?<name>\S+)[^`]*)`")]
+    private static partial Regex Token();
+
     [GeneratedRegex(@"^```\w+\n(?<file>(#![^\n]*\n)?(#|//) (?<name>\S+)\n.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Block();
 }

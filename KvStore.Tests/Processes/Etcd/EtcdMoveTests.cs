@@ -30,8 +30,8 @@ internal sealed class EtcdMoveTests
         var (page, url) = (new HowTo("move-from-etcd.md"), cluster.EtcdUrl(1, "https"));
 
         cluster.RunAsOperator(_directory, $"export ETCDCTL_ENDPOINTS={source.Url}\n{page["copy.sh"]}");
-        var read = $"etcdctl --endpoints {url} --cacert kvd-ca.pem --user \"shop:$secret\" get --prefix /shop/";
-        cluster.RunAsOperator(_directory, page["setup.sh"].Replace("https://host1:2379", url) + read)
+        var read = $"etcdctl --endpoints {url} --cacert ca.pem --user \"shop:$secret\" get --prefix /shop/";
+        cluster.RunAsOperator(_directory, page.Credentials() + page["login.sh"].Replace("https://host1:2379", url) + read)
             .ShouldBe("OK\n/shop/größe\ntwo\nlines\n/shop/motd\nhello");
     }
 

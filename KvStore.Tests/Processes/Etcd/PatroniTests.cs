@@ -25,7 +25,7 @@ internal sealed class PatroniTests
         _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, Variables = null });
         _members = [new PatroniMember("a", _directory), new PatroniMember("b", _directory)];
         var page = new HowTo("run-patroni.md");
-        var secret = Run($"chmod 777 .; umask 022\n{page["setup.sh"]}");
+        var secret = Run($"chmod 777 .; umask 022\n{page.Credentials()}mv ca.pem kvd-ca.pem; echo $secret");
         _store = _cluster.EtcdPorts.Index().Aggregate(
             page["patroni.yml"].Replace("SECRET", secret).Replace("/etc/patroni", _directory),
             (text, node) => text.Replace($"host{node.Index + 1}:2379", $"127.0.0.1:{node.Item}"));
