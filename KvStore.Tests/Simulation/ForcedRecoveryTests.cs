@@ -182,6 +182,41 @@ internal sealed class ForcedRecoveryTests
         foreach (var node in cluster.Running) cluster.Await(cluster.Get(node.Self.Value, key)).Value.ShouldBe("v");
     }
 
+    /// <summary>The first node with an order becomes primary at once, and adds replicas on the others.</summary>
+    [Test]
+    public void A_late_order_leaves_the_replicas_of_the_recovered_groups_alone()
+    {
+        using var cluster = Led(1, nodes: 5);
+        cluster.Crash(4);
+        cluster.Crash(5);
+        cluster.World.RunFor(3 * Second);
+        var plan = ForcedRecoveryPlan.Make([.. cluster.Running.Select(node => node.WhatIsLeft())], ["sim4", "sim5"], () => 77, nowMs: 1);
+        cluster.ForceRecovery(4, 5);
+        AwaitThreeSettled(cluster);
+
+        var self = cluster.Topology.Find(cluster[3].Self)!;
+        plan.Partitions.ShouldContain(partition => partition.Node != self.Id);
+        cluster.Kill(3);
+        var (scheduler, clock) = (new NodeScheduler(cluster.World), new SimClock(cluster.World));
+        using (var replicas = new OfflineReplicas(cluster.DiskOf(3), SimCluster.Directory, SimCluster.SmallOptions, scheduler, clock))
+            replicas.Recover(plan.Partitions, self);
+        cluster.Restart(3);
+        cluster[3].WhatIsLeft().Replicas.Count(replica => !replica.Voter.IsNone).ShouldBe(16);
+    }
+
+    [Test]
+    public void Fast_writes_without_a_primary_do_not_make_a_replica_look_newer()
+    {
+        using var cluster = Led(1);
+        Write(cluster, 1, "v", 100);
+        CrashOthers(cluster);
+        var before = cluster[1].WhatIsLeft().Replicas.Select(replica => replica.TimeMs).ToList();
+        before.ShouldAllBe(timeMs => timeMs > 0);
+        WriteReply.DecodeSingle(cluster.BodyOf(cluster.Put(1, "k", "w", WriteMode.Fast))).Detached.ShouldBeTrue();
+        cluster.World.RunFor(Second);
+        cluster[1].WhatIsLeft().Replicas.Select(replica => replica.TimeMs).ShouldBe(before);
+    }
+
     /// <summary>It is the last one that has the data, and answers reads.</summary>
     [Test]
     public void A_node_whose_disk_is_too_full_for_its_part_continues_as_before()

@@ -68,7 +68,8 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     {
         var kept = partitions
             .Where(partition => partition.Node == self.Id && (_storage.Find(partition.Partition)?.Durable.Index ?? LogIndex.Zero) < partition.From).ToList();
-        var orphans = partitions.Where(partition => partition.Node != self.Id).Select(partition => _storage.Find(partition.Partition))
+        var orphans = partitions.Where(partition => partition.Node != self.Id && !HasRejoined(partition))
+            .Select(partition => _storage.Find(partition.Partition))
             .OfType<PartitionStore>().Where(store => !OrphanedReplica.Is(store)).ToList();
         foreach (var partition in kept)
         {
@@ -134,6 +135,13 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     /// </summary>
     /// <param name="from">See <see cref="RecoveredReplica.From"/>.</param>
     private static Term Later(Term term, LogIndex from) => new(Math.Max(term.Value, from.Value / EntriesPerTerm));
+
+    /// <summary>
+    /// Whether the recovered group has added a replica on this node before the node got its own order. The group counts
+    /// on that replica, and the node would never open it a second time.
+    /// </summary>
+    private bool HasRejoined(RecoveredReplica partition) => partition.From > LogIndex.Zero
+        && _storage.NewestReplicaOf(partition.Partition).CompareTo(ReplicaId.AddedAt(partition.From)) > 0;
 
     /// <summary>An orphaned replica that lacks its last entries is better than none, and no reason to stop the recovery.</summary>
     private void ApplyReadable(PartitionStore store)

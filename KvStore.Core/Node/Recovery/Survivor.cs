@@ -38,7 +38,8 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
         return new Survivor(incarnation, topology, IsQuarantined: false,
         [
             .. replicas.Select(Of),
-            .. orphans.Select(orphan => new SurvivingReplica(orphan.Id, orphan.Durable.Term, orphan.Durable.Index, (ulong)HybridTime.MsOf(orphan.Durable.LogTime))),
+            .. orphans.Select(orphan => new SurvivingReplica(
+                orphan.Id, orphan.Durable.Term, orphan.Durable.Index, (ulong)HybridTime.MsOf(orphan.Durable.LogTime))),
         ]);
     }
 
@@ -83,7 +84,9 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
     private static SurvivingReplica Of(LocalReplica held)
     {
         var (seen, group) = (held.Status.Read(), held.Status.Configuration);
-        var replica = new SurvivingReplica(held.Id, seen.LastTerm, seen.LastIndex, (ulong)HybridTime.MsOf(seen.LastTicks));
+        using var applied = held.Store.Pin();
+        var timeMs = HybridTime.MsOf(Math.Max(held.Status.LogTicks, applied.LogTime));
+        var replica = new SurvivingReplica(held.Id, seen.LastTerm, seen.LastIndex, (ulong)timeMs);
         return group.IsVoter(held.Replica) ? replica with { Voter = held.Replica, Group = group } : replica;
     }
 

@@ -167,6 +167,7 @@ internal sealed class Replica : IDisposable
                 Append(index, payload, write.OwnArray);
                 Applies.Prefetch(index, payload, isAwaited: !write.Fast);
                 write.LoggedNs = _shard.NowNs;
+                Status.LogTicks = ticks;
                 Writes.Add(index, _raft.Term, ticks, write);
                 break;
             case ProposeResult.QuotaExceeded:
@@ -364,7 +365,9 @@ internal sealed class Replica : IDisposable
         _shard.Log.Add(this, term, index, payload, around);
         Context.Storage().ChargeWrite(payload.Length);
         LastLogged = (_raft.Term, index);
-        _lastTicks = Math.Max(_lastTicks, EntryHeader.Read(payload).Ticks);
+        var ticks = EntryHeader.Read(payload).Ticks;
+        _lastTicks = Math.Max(_lastTicks, ticks);
+        Status.LogTicks = ticks;
         Applies.Prefetch(index, payload, isAwaited: false);
     }
 

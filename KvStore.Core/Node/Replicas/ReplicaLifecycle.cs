@@ -171,6 +171,7 @@ internal sealed class ReplicaLifecycle(
             raft.ForbidLeading(0);
         }
 
+        held.Status.LogTicks = recovery.LastTicks;
         var lastTicks = Math.Max(recovery.LastTicks, MergeMark.Of(store, context.Self));
         var opened = new Replica(held.Shard, store.Id, raft, recovery.Log, store, held.Status, wal, snapshots, lastTicks);
         recovery.RestoreFastWrites(opened);

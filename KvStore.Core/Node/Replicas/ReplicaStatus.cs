@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Replicas;
 /// <param name="AppliedTerm">Term of the entry applied last.</param>
 /// <param name="IsTransferring">Whether a leadership transfer is in progress. The target may be leader before this replica learns of it.</param>
 /// <param name="IsUndecided">Whether it leads, but recent writes wait for a majority without success.</param>
-/// <param name="LastTicks">The greatest hybrid clock ticks of all log entries, applied or not.</param>
+/// <param name="LastTicks">The greatest hybrid clock ticks of all log entries and detached writes.</param>
 public readonly record struct ReplicaState(
     RaftRole Role, Term Term, Term DurableTerm, NodeId Leader, LogIndex LastIndex, Term LastTerm, LogIndex Commit, LogIndex Applied, Term AppliedTerm,
     bool IsTransferring, bool IsUndecided, ulong LastTicks)
@@ -110,6 +110,9 @@ public sealed class ReplicaStatus(PartitionId id)
         _value = value;
         Volatile.Write(ref _sequence, _sequence + 1);
     }
+
+    /// <summary>The ticks of the newest entry that was logged. Detached writes do not count.</summary>
+    internal ulong LogTicks { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     internal SystemUsage Usage { get; } = new();
 }
