@@ -52,8 +52,9 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
                 : await ConnectAndSendAsync(channel, body, decode, deadline, trace, router.AnyOpenConnection, cancellation).ConfigureAwait(false);
             if (reply.Ok) return reply.Value;
             Learn(reply.Error, target);
-            if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
-            var mayRetry = policy.MayRetry(reply, out var pauseMs) || (reply.Error?.Code == KvError.NotInitialized && IsAnotherLeft(target, channel));
+            var isOutside = IsOutsideCluster(reply.Error);
+            if (isOutside) channel!.PassBy();
+            var mayRetry = policy.MayRetry(reply, out var pauseMs) || (isOutside && IsAnotherLeft(target, channel));
             if (!mayRetry || deadline.RemainingMs < pauseMs + ShortestAttemptMs)
                 throw reply.Error?.Code == KvError.InvalidRequest && FeatureLevelRefusal.Of(body, LevelAt(channel)) is { } refusal
                     ? new KvException(refusal, policy.OutcomeOf(reply))
@@ -79,7 +80,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         var channel = router.ChooseMember(node);
         var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default).ConfigureAwait(false);
         if (reply.Ok) return reply.Value;
-        if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
+        if (IsOutsideCluster(reply.Error)) channel!.PassBy();
         router.Refresh();
         throw ToException(reply, Outcome.None);
     }
@@ -95,6 +96,11 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         var failed = Reply<T>.Failed(failure?.Code ?? KvError.Unreachable, failure?.Message ?? "the connection closed at once", sent: false);
         return failed with { DialFailure = failure };
     }
+
+    /// <summary>Whether a node has refused because it serves no partition: it has no cluster, or is quarantined.</summary>
+    private static bool IsOutsideCluster(ErrorReply? error) => error
+        is { Code: KvError.NotInitialized }
+        or { Code: KvError.Unavailable, Partition: null, Retryable: true, Outcome: not Outcome.Unknown };
 
     private void Learn(ErrorReply? error, in Target target)
     {

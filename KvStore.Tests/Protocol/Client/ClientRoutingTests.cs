@@ -110,12 +110,13 @@ public sealed class ClientRoutingTests
         await Stop(nodes);
     }
 
-    [TestCase(true)]
-    [TestCase(false)]
-    public async Task Nodes_without_a_cluster_are_no_reason_not_to_ask_the_others(bool coordinatorOnly)
+    /// <param name="refusal">A quarantined node says that it is unavailable.</param>
+    [Test]
+    public async Task Nodes_without_a_cluster_are_no_reason_not_to_ask_the_others(
+        [Values] bool coordinatorOnly, [Values(KvError.NotInitialized, KvError.Unavailable)] KvError refusal)
     {
         var nodes = StubNode.Cluster(3, Partitions, (node, request) => request.Applied(node.Node));
-        var outside = Enumerable.Range(8, 2).Select(node => new StubNode((ushort)node, request => request.Refuse(KvError.NotInitialized))).ToArray();
+        var outside = Enumerable.Range(7, 3).Select(node => new StubNode((ushort)node, request => request.Refuse(refusal))).ToArray();
         await using var client = await Connect(nodes, options => options with
         {
             CoordinatorOnly = coordinatorOnly,
