@@ -183,6 +183,8 @@ public sealed class KvNode : IPeerListener, IDisposable
             if (newer.Level.Number > older.Level.Number)
                 _seams.Log.Info($"the upgrade is final: releases before {newer.Level.Release} can no longer run in this cluster");
             foreach (var member in newer.Members.Where(member => older.Find(member.Id) is null)) _seams.Log.Info($"{member.Name} has joined the cluster");
+            foreach (var operation in newer.Operations.Where(operation => operation.IsOpen && operation.Id > older.Version))
+                _seams.Log.Info($"operation {operation.Id} has begun: {operation.Title}");
             foreach (var member in older.Members.Where(member => newer.Find(member.Id) is null))
             {
                 var hasSuccessor = newer.Members.Any(other => other.Name == member.Name);

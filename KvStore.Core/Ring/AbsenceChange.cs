@@ -17,7 +17,12 @@ internal static class AbsenceChange
         RequireLevel(topology, FeatureLevel.Sites, "repairs that keep the member");
         var dead = Chosen(topology, names).Where(member => member.TakesReplicas && !view.IsUp(member.Id)).ToList();
         if (dead.Count == 0)
-            return new ChangeResult(topology, topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Retire }));
+        {
+            var open = topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Retire });
+            const string advice = "No node with replicas is down. To repair one that runs but is unhealthy, stop kvd there first.";
+            return new ChangeResult(topology, open) { Warning = open is null ? advice : null };
+        }
+
         var live = topology.Members.Count(member => member.TakesReplicas && view.IsUp(member.Id));
         if (live < Topology.MinMembers)
             throw new ChangeRefusedException(

@@ -19,6 +19,9 @@ public static class DeadNodePolicy
     /// <summary>An absent member must be healthy for this long, or for the timeout if that is shorter.</summary>
     private const ulong ReturnAfterMs = 60_000;
 
+    /// <summary>The wait of a member whose zone has no replicas. It only lets the nodes of a zone return together.</summary>
+    private const ulong ZoneReturnAfterMs = 5_000;
+
     /// <summary>The next change, or null.</summary>
     /// <param name="away">For each member that is down, the milliseconds since any member had a heartbeat from it.</param>
     /// <param name="timeoutMs">After this time, other nodes take over the replicas of a member. 0 = never.</param>
@@ -48,6 +51,7 @@ public static class DeadNodePolicy
         if (HasReceivers(topology, view))
         {
             var command = CommandFor(topology, dead.Select(member => member.Name));
+            var manual = topology.IsPaused ? $"'sudo kvctl op resume', and then {command}" : command;
             var obstacle = timeoutMs == 0 ? "dead_node_timeout is 0" : topology.IsPaused ? "moves are paused" : SuspectedSplit(topology, dead);
             foreach (var member in dead)
             {
@@ -55,7 +59,7 @@ public static class DeadNodePolicy
                 var next = KeepsMembers(topology) ? $"Other nodes take its replicas {when}" : $"Other nodes take its replicas {when}, and it is removed";
                 yield return new RepairNote(member.Id.Value, obstacle is null
                     ? $"{next}. To begin at once: {command}."
-                    : $"No automatic repair begins, because {obstacle}. To move the replicas to the nodes that are up: {command}.");
+                    : $"No automatic repair begins, because {obstacle}. To move the replicas to the nodes that are up: {manual}.");
             }
         }
 
@@ -117,11 +121,17 @@ public static class DeadNodePolicy
         return mayWait ? [] : [.. waits.Where(wait => wait.Ms <= 0).Select(wait => wait.Name)];
     }
 
-    /// <summary>The result is negative if the wait is over. A member that flaps waits longer, unless no third node is up without it.</summary>
+    /// <summary>
+    /// The result is negative if the wait is over. A member that flaps waits longer, unless no third node is up without it.
+    /// A zone hardly waits, because its nodes drop their stale replicas, and the other zones then have the only copies.
+    /// </summary>
     private static long WaitForReturnMs(Topology topology, ClusterMember member, ClusterView view, ulong timeoutMs)
     {
+        var restoresZone = ZoneRules.Count(topology.Members)
+            && !topology.Members.Any(other => other.TakesReplicas && other.Zone == member.Zone);
         var backoff = HasReceivers(topology, view) ? member.Absence.Backoff : 1;
-        return (long)(FirstReturnMs(timeoutMs) * backoff) - (long)view.HealthyMs.GetValueOrDefault(member.Id);
+        var waitMs = restoresZone ? Math.Min(FirstReturnMs(timeoutMs), ZoneReturnAfterMs) : FirstReturnMs(timeoutMs) * backoff;
+        return (long)waitMs - (long)view.HealthyMs.GetValueOrDefault(member.Id);
     }
 
     private static ulong FirstReturnMs(ulong timeoutMs) => timeoutMs == 0 ? ReturnAfterMs : Math.Min(timeoutMs, ReturnAfterMs);

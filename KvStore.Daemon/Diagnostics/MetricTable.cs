@@ -30,7 +30,7 @@ internal static class MetricTable
             s => (int?)s.Cluster?.Level),
         Gauge("kvd_survived_losses_ratio",
             "Share of the live nodes, zones or pairs of nodes whose loss would stop no partition. 1: any may fail.",
-            ["loss"], s => s.Cluster is { } cluster ? SurvivedLosses(cluster.Survival) : []),
+            ["loss"], s => s.Cluster is { } cluster ? SurvivedLosses(cluster) : []),
         Gauge("kvd_absent_nodes", "Members whose replicas a repair has given to other nodes.",
             s => s.Cluster?.Topology.Members.Count(member => member.IsAbsent)),
         Gauge("kvd_partitions_without_primary", "Partitions without a primary, as this node sees it. They accept no strong writes.",
@@ -175,8 +175,11 @@ internal static class MetricTable
             s => s.Totals.Sum(c => c.WriteStallNs) / 1e9),
     ];
 
-    private static IEnumerable<Series> SurvivedLosses(Survival survival)
+    private static IEnumerable<Series> SurvivedLosses(ClusterHealth cluster)
     {
+        // After each change of the topology, the primaries need a moment to report their voters.
+        var survival = cluster.Survival;
+        if (!survival.IsKnown && cluster.Level == HealthLevel.Healthy) yield break;
         yield return Share(survival.Nodes, "node");
         yield return Share(survival.Pairs, "pair");
         if (survival.HasZones) yield return Share(survival.Zones, "zone");

@@ -11,6 +11,8 @@ internal static class StatusDocument
 {
     public const string Schema = "kvd.status/1";
 
+    public const string Paused = "Replica moves are paused, so the data of a dead node is not re-replicated";
+    public const string PausedAdvice = "To resume, run 'sudo kvctl op resume'.";
     public const string Restoring = "A restore of a snapshot has not finished, so the data may be incomplete";
 
     public const string RestoringAdvice = "Watches of the former cluster wait for it. If it was interrupted, repeat it with --merge --tokens.";
@@ -118,7 +120,7 @@ internal static class StatusDocument
     private static IEnumerable<(int Severity, string Text)> RankedRemarks(ClusterHealth cluster)
     {
         if (cluster.Topology.IsPaused)
-            yield return (0, "Replica moves are paused, so the data of a dead node is not re-replicated. To resume, run 'sudo kvctl op resume'.");
+            yield return (0, $"{Paused}. {PausedAdvice}");
         if (cluster.Topology.Restore.IsRunning) yield return (0, $"{Restoring}. {RestoringAdvice}");
         if (cluster.Members.Any(member => member.Status?.Condition.HasFlag(NodeCondition.DiskFull) == true) && SystemBytes(cluster) is { } taken)
             yield return (0, taken);

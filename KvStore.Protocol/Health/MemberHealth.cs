@@ -166,7 +166,8 @@ public sealed class MemberHealth
                 ? new Finding(HealthState.NotStoring, "cannot store anything, because its disk is full", FreeDiskSpace)
                 : new Finding(
                     HealthState.NotStoring, "does not persist replicated writes",
-                    "Check its disk and its log. When the disk works again, the node catches up automatically.");
+                    "Check its disk and its log. When the disk works again, the node catches up automatically. "
+                    + "If it does not, stop kvd there: only a node that is down is repaired or replaced.");
             condition &= ~(NodeCondition.DiskFull | NodeCondition.SlowDisk);
         }
 

@@ -38,6 +38,22 @@ internal sealed class AbsenceTests
     }
 
     [Test]
+    public void A_zone_without_replicas_takes_them_back_within_seconds_however_often_it_fails()
+    {
+        var cluster = SettledCluster.Of("aaabbb");
+        cluster.Apply(new ChangeRequest.Repair([])).Warnings.ShouldHaveSingleItem().ShouldContain("stop kvd there first");
+        for (var round = 0; round < 3; round++)
+        {
+            cluster.Stop("n4", "n5", "n6");
+            cluster.Apply(new ChangeRequest.Repair([]));
+            cluster.Absent.ShouldBe("n4 n5 n6");
+            cluster.Start("n4", "n5", "n6");
+            cluster.Pass(5_000);
+            cluster.Absent.ShouldBe("");
+        }
+    }
+
+    [Test]
     public void The_wait_doubles_while_a_node_flaps_and_its_operations_erase_no_removal()
     {
         var cluster = SettledCluster.Of("-----");
@@ -193,7 +209,7 @@ internal sealed class AbsenceTests
         cluster.Stop("n1");
         cluster.Apply(new ChangeRequest.Pause());
         cluster.Pass(Timeout);
-        cluster.NoteOn("n1").ShouldStartWith("No automatic repair begins, because moves are paused.");
+        cluster.NoteOn("n1").ShouldMatch("^No automatic repair begins, because moves are paused.*op resume', and then");
         cluster.Apply(new ChangeRequest.Resume());
         cluster.Apply(new ChangeRequest.Cancel(cluster.Begin(cluster.Next!).Operation!.Id));
         cluster.Pass(Timeout - 1);
