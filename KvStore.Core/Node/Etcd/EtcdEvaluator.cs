@@ -72,7 +72,8 @@ internal static class EtcdEvaluator
         var state = RevisionState.At(revision, history.Index);
         if (revision > EtcdHistoryRow.FirstRevision) return SystemPut(EtcdHistoryRow.NewestKey, state.Encode());
         var first = SystemPut(EtcdHistoryRow.NewestKey, (state with { Revision = EtcdHistoryRow.FirstRevision, Floor = 0 }).Encode());
-        return first with { Writes = [.. first.Writes, new WriteOperation(WriteKind.Put, EtcdHistoryRow.KeyOf(EtcdHistoryRow.FirstRevision), row.Written.ToArray())] };
+        var key = EtcdHistoryRow.KeyOf(EtcdHistoryRow.FirstRevision);
+        return first with { Writes = [.. first.Writes, new WriteOperation(WriteKind.Put, key, row.Written.ToArray())] };
     }
 
     /// <summary>The primary drops the rows a little later, when running watches have read them.</summary>

@@ -4,7 +4,9 @@ namespace KvStore.Core.Storage.Wal;
 
 /// <summary>Gives the batches that a <see cref="LogScan"/> found to the node, to the table of groups and to the set of segments, in order.</summary>
 /// <param name="retentionBytes">How much of the log is kept for followers. A log that is only read has none.</param>
-internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay target, DurableGroupStates groups, SegmentSet segments, long retentionBytes = 0)
+internal sealed class LogReplay(
+    LogScan scan, SegmentScanner scanner, IWalReplay target, DurableGroupStates groups, SegmentSet segments,
+    long retentionBytes = 0)
 {
     /// <summary>How far the log exceeds its budget.</summary>
     private long _surplusBytes = long.MinValue;

@@ -9,7 +9,8 @@ namespace KvStore.Core.Storage.Wal;
 /// </summary>
 /// <remarks>Batches and marks bypass the page cache, so the segment never has a dirty page that could overwrite a later direct write.</remarks>
 internal sealed class SegmentWriter(
-    IFileSystem fileSystem, string directory, WalIdentity identity, Prng random, SegmentSet segments, SegmentSupply supply, DurableGroupStates groups, Lsn durable)
+    IFileSystem fileSystem, string directory, WalIdentity identity, Prng random, SegmentSet segments,
+    SegmentSupply supply, DurableGroupStates groups, Lsn durable)
     : IDisposable
 {
     private Lsn _marked = durable;

@@ -45,7 +45,8 @@ public static class WalInspection
 
     /// <summary>Replays the log, and describes it while its files are open. Default if there is none.</summary>
     private static T? Run<T>(
-        IFileSystem fs, string directory, string prefix, IWalReplay target, DurableGroupStates groups, Func<WalIdentity, List<ulong>, LogScan, LogReplay, T> describe)
+        IFileSystem fs, string directory, string prefix, IWalReplay target, DurableGroupStates groups,
+        Func<WalIdentity, List<ulong>, LogScan, LogReplay, T> describe)
     {
         var numbers = LogFiles.List(fs, directory, prefix);
         if (numbers.Count == 0) return default;

@@ -37,7 +37,8 @@ internal static class CoordinationBugs
             Story = "A_lease_expires_at_a_primary_that_got_its_last_renewal_in_a_snapshot",
         },
         new("lease-timed-by-timestamp", "wall clocks do not time a lease",
-            new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "!_isLeaseChanged", "(Planted.WallMs = (long)(entry.Header.Ticks >> 16)) > 0 && !_isLeaseChanged"),
+            new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "!_isLeaseChanged",
+                "(Planted.WallMs = (long)(entry.Header.Ticks >> 16)) > 0 && !_isLeaseChanged"),
             new PlantedEdit(Timers, "shard.Context.NowNs + (lease.TtlMs * 1_000_000)", "(Planted.WallMs + lease.TtlMs) * 1_000_000"),
             new PlantedEdit(Timers, RevokeWhenDue, "foreach (var due in _timers.Values) if (nowNs - sinceNs >= GraceNs && due.RetryAtNs <= nowNs "
                 + "&& due.DueNs <= shard.Context.Clock.WallMs * 1_000_000) Revoke(due, nowNs);"))

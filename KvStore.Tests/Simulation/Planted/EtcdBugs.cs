@@ -51,7 +51,8 @@ internal static class EtcdBugs
         new("lease-end-without-row", "the end of a lease has a row",
             new PlantedEdit(History + "PlannedEtcdHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
         new("merge-without-row", "a merge has a row",
-            new PlantedEdit("KvStore.Core/Node/FastWrites/StateMachine/MergeApplier.cs", "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
+            new PlantedEdit("KvStore.Core/Node/FastWrites/StateMachine/MergeApplier.cs",
+                "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
         new("page-skips-revision", "a page that has waited in vain covers no revision",
             new PlantedEdit("KvStore.Core/Node/Requests/Etcd/ReadHistory.cs", "read.Send(empty);", "read.Send(empty with { Next = empty.Next + 1 });")),
     ];
