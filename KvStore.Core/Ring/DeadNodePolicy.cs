@@ -19,8 +19,11 @@ public static class DeadNodePolicy
     /// <summary>An absent member must be healthy for this long, or for the timeout if that is shorter.</summary>
     private const ulong ReturnAfterMs = 60_000;
 
-    /// <summary>The wait of a member whose zone has no replicas. It only lets the nodes of a zone return together.</summary>
+    /// <summary>The wait of a zone that has no replicas, once all its members are up.</summary>
     private const ulong ZoneReturnAfterMs = 5_000;
+
+    /// <summary>A removal needs this much observed downtime, because the age of an absence jumps with the clocks.</summary>
+    private const ulong ObservedBeforeRemovalMs = 24 * 3_600_000;
 
     /// <summary>The next change, or null.</summary>
     /// <param name="away">For each member that is down, the milliseconds since any member had a heartbeat from it.</param>
@@ -39,8 +42,9 @@ public static class DeadNodePolicy
             return KeepsMembers(topology) ? new ChangeRequest.Repair(due) : new ChangeRequest.Retire(due[0]);
 
         // The cluster keeps tombstones no longer, so it cannot wait for the member's fast writes either.
+        var observedMs = Math.Max(timeoutMs, Math.Min(view.TombstoneMs, ObservedBeforeRemovalMs));
         var expired = topology.Members.FirstOrDefault(member => member is { Absence.IsAbsent: true, IsLeaving: false }
-            && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= timeoutMs);
+            && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= observedMs);
         return expired is null ? null : new ChangeRequest.Retire(expired.Name);
     }
 
@@ -127,10 +131,11 @@ public static class DeadNodePolicy
     /// </summary>
     private static long WaitForReturnMs(Topology topology, ClusterMember member, ClusterView view, ulong timeoutMs)
     {
-        var restoresZone = ZoneRules.Count(topology.Members)
-            && !topology.Members.Any(other => other.TakesReplicas && other.Zone == member.Zone);
-        var backoff = HasReceivers(topology, view) ? member.Absence.Backoff : 1;
-        var waitMs = restoresZone ? Math.Min(FirstReturnMs(timeoutMs), ZoneReturnAfterMs) : FirstReturnMs(timeoutMs) * backoff;
+        var zone = topology.Members.Where(other => other.Zone == member.Zone && !other.IsLeaving).ToList();
+        var restoresZone = ZoneRules.Count(topology.Members) && !zone.Exists(other => other.TakesReplicas);
+        var waitMs = FirstReturnMs(timeoutMs);
+        if (restoresZone && zone.TrueForAll(other => view.IsUp(other.Id))) waitMs = Math.Min(waitMs, ZoneReturnAfterMs);
+        if (!restoresZone && HasReceivers(topology, view)) waitMs *= member.Absence.Backoff;
         return (long)waitMs - (long)view.HealthyMs.GetValueOrDefault(member.Id);
     }
 

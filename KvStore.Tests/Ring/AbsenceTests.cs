@@ -130,9 +130,9 @@ internal sealed class AbsenceTests
         cluster.Start("n7");
         cluster.Pass(40_000);
         cluster.Start("n8", "n9");
-        cluster.Pass(40_000);
+        cluster.Pass(4_000);
         cluster.Absent.ShouldBe("n7 n8 n9");
-        cluster.Pass(20_000);
+        cluster.Pass(1_000);
         cluster.Absent.ShouldBe("");
     }
 
@@ -161,6 +161,15 @@ internal sealed class AbsenceTests
         cluster.Absent.ShouldBe("n1");
         cluster.Pass(1);
         cluster.Topology.Members.Select(member => member.Name).ShouldBe(["n3", "n4", "n5"]);
+    }
+
+    [Test]
+    public void A_jump_of_the_clocks_removes_no_absent_member()
+    {
+        var cluster = SettledCluster.Of("----");
+        Repair(cluster, "n1");
+        var later = cluster.View with { NowMs = cluster.NowMs + (9 * Day) };
+        DeadNodePolicy.Next(cluster.Topology, later, new Dictionary<NodeId, ulong> { [new(1)] = 60 * Minute }, Timeout).ShouldBeNull();
     }
 
     [Test]

@@ -201,6 +201,7 @@ internal sealed class ForcedRecoveryTests
         using (var replicas = new OfflineReplicas(cluster.DiskOf(3), SimCluster.Directory, SimCluster.SmallOptions, scheduler, clock))
             replicas.Recover(plan.Partitions, self);
         cluster.Restart(3);
+        cluster.World.RunFor(5 * Second);
         cluster[3].WhatIsLeft().Replicas.Count(replica => !replica.Voter.IsNone).ShouldBe(16);
     }
 

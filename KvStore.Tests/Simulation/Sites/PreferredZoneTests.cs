@@ -8,6 +8,18 @@ internal sealed class PreferredZoneTests
 {
     private static readonly Core.Node.Runtime.NodeOptions NoRepair = SimCluster.SmallOptions;
 
+    [Test]
+    public void Slow_disks_in_the_whole_preferred_zone_move_no_primary_out_of_it([Range(1UL, 3UL)] ulong seed)
+    {
+        using var scene = new SiteScene("aaabb", seed, preferred: ["a"]);
+        scene.Pass(15);
+        var probe = new SimProbe(scene.Cluster, intervalMs: 400, timeoutMs: 30_000);
+        foreach (var node in (int[])[1, 2, 3]) scene.Cluster.SchedulerOf(node).SyncDelayNs = 2 * SiteScene.Second;
+        bool LeadsElsewhere() => scene.Cluster[4].PrimaryCount + scene.Cluster[5].PrimaryCount > 0;
+        scene.Cluster.World.RunUntil(LeadsElsewhere, 30 * SiteScene.Second).ShouldBeFalse(scene.Cluster.Told);
+        probe.LongestGapMs.ShouldBeLessThan(7_000);
+    }
+
     /// <summary>At 300 ms, a zone that is not preferred would hand all its primaries over.</summary>
     [Test]
     public void A_distant_preferred_zone_leads_also_after_restarts([Values(30, 300)] int roundTripMs)

@@ -70,7 +70,8 @@ internal sealed class LeaderBalancer(
             // The peer may have halted and just transferred leadership here. So its state counts only once it has echoed this node's claim.
             if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
-            if (FitnessOf(peer).MustReplace(localHealth.Fitness) || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
+            var isFitter = FitnessOf(peer).MustReplace(localHealth.Fitness) && !StaysInZone(peer, third);
+            if (isFitter || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
 
             // Leadership fails back only to the most preferred node or into a better zone, because the others are equally good.
             else if (_failbacksLeft > 0 && (voter == voters[0] || ZoneAdvantageOf(peer) > 0) && MayFailBackTo(peer, now)
@@ -134,6 +135,15 @@ internal sealed class LeaderBalancer(
     /// </summary>
     private bool ReachesMore(PeerState peer, PeerState? third, long now) =>
         third is { Alive: false } && now - third.DownSinceNs > LinkDownNs && peer.SeesAlive(third.Id) && FitnessOf(peer).MayReplace(localHealth.Fitness);
+
+    /// <summary>
+    /// Whether the preferred zone has two replicas that are at worst slow. If the other one is fast, it takes over. If
+    /// not, a leader elsewhere would wait as long, and its election would stop the partition for several slow syncs.
+    /// </summary>
+    private bool StaysInZone(PeerState peer, PeerState? third) => ZoneAdvantageOf(peer) < 0
+        && localHealth.Condition is NodeCondition.None or NodeCondition.SlowDisk
+        && third is { Alive: true, Condition: NodeCondition.None or NodeCondition.SlowDisk }
+        && ZoneAdvantageOf(third) == 0;
 
     private bool TryTransfer(ReplicaStatus status, NodeCondition avoiding)
     {

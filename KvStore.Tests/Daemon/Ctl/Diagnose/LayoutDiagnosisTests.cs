@@ -51,11 +51,13 @@ internal sealed class LayoutDiagnosisTests
         var old = Reported.Cluster("-----").Topology;
         var cluster = new SettledCluster(old.Next(members));
         var health = Reported.HealthOf(cluster);
-        var finding = LayoutDiagnosis.Of(health).ShouldHaveSingleItem();
+        var finding = LayoutDiagnosis.Of(health).Skip(1).ShouldHaveSingleItem();
         finding.What.ShouldMatch(@"^\d+ of 128 partitions break the zone rules$");
         finding.Advice.ShouldBe("Run 'sudo kvctl cluster rebalance'.");
         StatusDocument.Remarks(health).ShouldBe([$"{finding.What}. {finding.Advice}"]);
         cluster.Apply(new ChangeRequest.Rebalance([]));
+        LayoutDiagnosis.Of(Reported.HealthOf(cluster)).ShouldHaveSingleItem().Advice.ShouldEndWith("--prefer-zone a'.");
+        cluster.Apply(new ChangeRequest.Rearrange { PreferredZones = ["a"] });
         LayoutDiagnosis.Of(Reported.HealthOf(cluster)).ShouldBeEmpty();
     }
 
