@@ -241,7 +241,13 @@ internal sealed class Nemesis
         leaving.HandOver();
         _cluster.World.After(active.Fault.Amount * NsPerMs, () =>
         {
-            if (!_isOver && _cluster.IsUp(node) && _cluster[node] == leaving) GoDown(node, crash: false, active.Fault.DurationMs);
+            if (!_cluster.IsUp(node) || _cluster[node] != leaving) return;
+            if (!_isOver) GoDown(node, crash: false, active.Fault.DurationMs);
+
+            // An absent member that stayed "about to stop" would never take its share back.
+            if (!_isOver || _cluster.Topology.Find(leaving.Self) is not { Absence.IsAbsent: true }) return;
+            _cluster.Kill(node);
+            _cluster.Restart(node);
         });
     }
 
