@@ -10,7 +10,13 @@ internal sealed class EntryKindsTests
 {
     [Test]
     public void Every_kind_has_a_row_with_its_own_handler([Values] EntryKind kind) =>
-        EntryKinds.Find(Payload(kind)).ShouldNotBeNull().GetType().Name.ShouldBe($"{kind}Entry");
+        EntryKinds.Find(Payload(kind)).ShouldNotBeNull().GetType().Name.ShouldBe(kind switch
+        {
+            // The kinds are public, so they keep their released names.
+            EntryKind.HistoryTrim => "EtcdHistoryTrimEntry",
+            EntryKind.HistoryPolicy => "KeyHistoryPolicyEntry",
+            _ => $"{kind}Entry",
+        });
 
     [Test]
     public void Any_other_kind_may_enter_the_log_and_is_reported_as_unknown()

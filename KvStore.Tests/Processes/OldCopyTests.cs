@@ -178,7 +178,9 @@ internal sealed class OldCopyTests
         rollback.Add(await _client.GetHistoryAsync(key), point: null);
         await (deletes ? _client.DeleteAsync(key) : _client.PutAsync(key, "concurrent"));
         plan.Add(Encoding.UTF8.GetBytes(key), await _client.GetAsync(key, ReadOptions.Quorum));
-        Should.Throw<KvException>(() => rollback.WritesOf(plan)).Code.ShouldBe(KvError.ConditionFailed);
+        rollback.WritesOf(plan).ShouldBeEmpty();
+        Encoding.UTF8.GetString(rollback.Changed.ShouldHaveSingleItem().Span).ShouldBe(key);
+        plan.Skipped.ShouldHaveSingleItem().Reason.ShouldContain("has changed since it was compared");
     }
 
     [Test]

@@ -29,7 +29,9 @@ internal sealed class PlanSizeTests
             var plan = cluster.Await(cluster.SendChange(1, new ChangeRequest.Leave(member.Name) { IsPlan = true }));
             double held = ValueBytes * keys.Select(cluster.PartitionOf)
                 .Count(it => cluster.WantedOf(it).Contains(member.Id));
-            ((double)ChangeReply.Decode(plan.Body).Bytes).ShouldBe(held, held / 20, member.Name);
+
+            // A block in which partitions meet is divided by an estimate, so single values may count for a neighbour.
+            ((double)ChangeReply.Decode(plan.Body).Bytes).ShouldBe(held, (held / 20) + (2 * ValueBytes), member.Name);
         }
     }
 }
