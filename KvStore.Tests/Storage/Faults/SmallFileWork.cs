@@ -65,6 +65,9 @@ internal sealed class SmallFileWork : FaultWork
         var origin = new OriginFile(Stamp: 7, Starts: 2);
         origin.Write(Disk, Directory);
         OriginFile.Read(Disk, Directory).ShouldBe(origin);
+        var clock = new ClockFile(KernelId: 3, OffsetMs: 4);
+        clock.Write(Disk, Directory);
+        ClockFile.Read(Disk, Directory).ShouldBe(clock);
         new StartsFile(KnownStarts.Empty, Witness: Peer).Write(Disk, Directory);
         StartsFile.Read(Disk, Directory, _notes).Witness.ShouldBe(Peer);
     }
