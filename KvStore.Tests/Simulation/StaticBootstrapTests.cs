@@ -30,6 +30,28 @@ internal sealed class StaticBootstrapTests
     }
 
     [Test]
+    public void The_preferred_zone_leads_from_the_start_and_an_unknown_one_is_named([Values("near", "moon")] string preferred)
+    {
+        using var cluster = Configured(3);
+        foreach (var host in cluster.Hosts)
+        {
+            host.Zone = host.Name == "sim1" ? "far" : "near";
+            host.Cluster = host.Cluster! with { PreferredZones = [preferred] };
+            cluster.Start(host);
+        }
+
+        if (preferred == "moon")
+        {
+            AwaitWarning(cluster, cluster.Hosts[0], "no member is in the preferred zone 'moon'");
+            cluster.Running.ShouldBeEmpty();
+            return;
+        }
+
+        AwaitAll(cluster, withinSeconds: 5);
+        cluster.Led(3 * Second).Running.Select(node => node.PrimaryCount > 0).ShouldBe([false, true, true]);
+    }
+
+    [Test]
     public void A_waiting_node_names_the_member_that_it_cannot_reach()
     {
         using var cluster = Configured(3);

@@ -15,6 +15,9 @@ internal sealed class SimHost(SimWorld world, string name, string address, SimDi
     /// <summary>The section [cluster] of its next process. The name of the secret file stands for its content.</summary>
     public StaticCluster? Cluster { get; set; }
 
+    /// <summary>The setting node.zone of its next process.</summary>
+    public string Zone { get; set; } = "";
+
     public SimClock Clock { get; } = new(world);
 
     /// <summary>The ids of the members that topologies have placed at this address, oldest first.</summary>

@@ -64,6 +64,7 @@ internal sealed class SimProcess : SynchronizationContext, IDisposable
             var config = s_config with
             {
                 NodeName = Host.Name,
+                Zone = Host.Zone,
                 TimeoutMs = _cluster.Options.TimeoutMs,
                 Advertise = AddressOf(Host),
                 IsAdvertiseGiven = true,
