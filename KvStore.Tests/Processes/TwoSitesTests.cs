@@ -39,7 +39,8 @@ internal sealed class TwoSitesTests
         foreach (var node in cluster.Nodes[..3]) node.Kill();
         var survivor = cluster["n4"].LocalSocket;
         AwaitStatus(cluster["n4"], "cluster recover --lost n1 --lost n2 --lost n3");
-        KvdCluster.Retry(() => survivor, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes");
+        KvdCluster.Retry(() => survivor, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes")
+            .Out.ShouldNotContain("they restart empty");
         Directory.Delete(cluster["n1"].DataDirectory, recursive: true);
         cluster["n1"].Start();
         var invitation = KvdCluster.Retry(() => survivor, "cluster", "replace", "n1", "--json").Json.GetProperty("invitation").GetString()!;
@@ -56,5 +57,6 @@ internal sealed class TwoSitesTests
     /// <summary>A busy machine may starve a node, which then waits again before it takes its share.</summary>
     private static void AwaitBalance(KvdProcess node) => KvdCluster.Within(
         180, () => Status(node),
-        status => status.StartsWith("healthy", StringComparison.Ordinal) && !status.Contains("absent") && !status.Contains("moving"));
+        status => status.StartsWith("healthy", StringComparison.Ordinal)
+            && !status.Contains("absent") && !status.Contains("(op ") && !status.Contains("moving"));
 }

@@ -14,11 +14,12 @@ public sealed class EveryCallFailsTests
 
     /// <summary>
     /// A file that no manifest names is deleted at the next start; edits are durable without the mark behind them; what is not read now is read later.
+    /// A table whose shares cannot be read is divided evenly in plans.
     /// </summary>
     private static readonly string[] Harmless =
     [
         "TableFile.Retire FileExists", "TableFile.Retire Delete", "TableWriter.Dispose Delete", "TableSequence.Abandon Delete", "ManifestLog.SyncMark DataSync",
-        "TableReader.Load TryReadNow", "SegmentScanner.TryRead Read",
+        "TableReader.Load TryReadNow", "SegmentScanner.TryRead Read", "ShareReader",
     ];
 
     /// <summary>Reserves that come when there is space again, and tables that are written again then.</summary>

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using KvStore.Core.Storage.Compaction;
 using KvStore.Tests.Simulation;
 
 namespace KvStore.Tests.Storage.Faults;
@@ -59,10 +61,18 @@ internal abstract class FaultWork : IDisposable
     /// <summary>Failures that belong to the work itself.</summary>
     protected virtual int ScriptedFault(DiskCall call, string path) => 0;
 
+    /// <summary>The reading of sizes shares its sites with reads of records, whose failures must be reported.</summary>
+    private static string SiteOf(DiskCall call)
+    {
+        var site = IoCallSites.Current(call)?.ToString() ?? "";
+        var isForSizes = new StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType == typeof(ShareReader));
+        return isForSizes ? $"{nameof(ShareReader)} ({site})" : site;
+    }
+
     private int OnCall(DiskCall call, long number, string path)
     {
         _calls++;
-        if (_isRecording) _sites.Add(IoCallSites.Current(call)?.ToString() ?? "");
+        if (_isRecording) _sites.Add(SiteOf(call));
         return _calls == FailingCall ? Errno : ScriptedFault(call, path);
     }
 }
