@@ -20,8 +20,8 @@ internal readonly record struct EtcdCounts(
         order.Rows.Count(row => authors.AuthorOf(row.Revision) is { Native: WriteMode.Fast, Written: { } told } && told.Term != row.Entry.Term),
         order.Rows.Count(row => row.EndedLease != 0), history.Pages.Count,
         order.Rows.Count(row => row.EndedLease == 0 && row.Changes.Count(change => change.Record.Version == 0) > 7), CountResumed(history.Pages),
-        history.Calls.Count(seen => seen.Call.Txn is { Success: [{ RequestRange.MaxCreateRevision: > 0 }] }
-            && seen.Response is TxnResponse { Responses: [{ ResponseRange.Kvs: [] }] }));
+        history.Calls.Count(seen => seen.Call.Txn is { Success: [_, { RequestRange.MaxCreateRevision: > 0 }] }
+            && seen.Response is TxnResponse { Responses: [_, { ResponseRange.Kvs: [] }] }));
 
     public bool IsEnoughFor(int runs) =>
         Math.Min(Rows, Pages) >= 100L * runs && Swaps >= 20L * runs && ((long[])[Untold, Merges, LeaseEnds, Ranges, Resumed, Handovers]).Min() >= runs;
