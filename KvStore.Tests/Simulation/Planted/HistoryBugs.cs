@@ -31,7 +31,8 @@ internal static class HistoryBugs
         Undo(
             "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Backup/Restoring/PrefixRestore.cs",
             "plan.ConditionOf(put.Key.Span)",
-            "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null"),
+            "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null")
+            with { Story = nameof(UndoCommandTests.A_restore_writes_only_what_was_confirmed) },
         Undo(
             "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/History/RollbackPlan.cs",
             "_expired.Where(key => plan.Has(key.Span))", "_expired.Where(key => key.IsEmpty)"),

@@ -29,6 +29,16 @@ internal sealed class PlantedCatalogueTests
         .Select(edit => $"{edit.File}: {edit.Original}")
         .ShouldBeEmpty();
 
+    /// <summary>A hunt takes only a share of the stories, so a renamed test would fail some later commit.</summary>
+    [Test]
+    public void Every_story_names_a_test()
+    {
+        var tests = typeof(PlantedCatalogueTests).Assembly.GetTypes()
+            .SelectMany(type => type.GetMethods().Where(method => method.DeclaringType == type), (type, method) => $"{type.FullName}.{method.Name}")
+            .ToList();
+        PlantedCatalogue.All.Select(bug => bug.Story).OfType<string>().Where(story => !tests.Exists(test => test.Contains(story))).ShouldBeEmpty();
+    }
+
     /// <summary>Only the slow tier compiles the bugs, and one that does not compile stops all of them.</summary>
     [Test]
     public void No_expression_is_a_fragment() => PlantedCatalogue.All.SelectMany(bug => bug.Edits)

@@ -25,7 +25,7 @@ internal static class ScanBugs
         new("filter-trusted-in-old-table", "a listing asks a filter only for the prefixes that its table announces",
             new PlantedEdit("KvStore.Core/Storage/Table/TableReader.cs", "Math.Min(prefixes.Length, _footer.PrefixDepth)", "prefixes.Length"))
         {
-            Story = "The_tables_of_a_release_have_no_prefixes",
+            Story = "A_prefix_is_found_in_the_tables_of_a_release",
         },
     ];
 }
