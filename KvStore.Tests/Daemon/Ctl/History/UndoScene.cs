@@ -20,8 +20,10 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         Cluster = new SimCluster(seed, 3, 16, options ?? SimCluster.SmallOptions).Led();
         Gateway = new SimGateway(Cluster);
+
+        // A node reads the kernel's id at its start. Without one, its next restart would look like a reboot.
         for (var node = 1; node <= 3; node++) Cluster.ClockOf(node).KernelId = 1;
-        Wait(3_000);
+        Restart(aheadMs: 0, reboots: false);
         if (prefix != "") Enable(prefix);
     }
 
