@@ -110,6 +110,9 @@ internal sealed class RollbackTimeTests
         GoodChangesThenMistake(scene, 20_000);
         scene.Wait(30_000);
         scene.Put("{shop}/beat", "2");
+
+        // The third replica stores the write, too. Otherwise its node would suspect a jump, which no other confirms.
+        scene.Wait(500);
         scene.Restart(aheadMs: 0, reboots, downMs: 60_000);
         scene.Wait(3_000);
         scene.Cluster.Topology.Jumps.All.Length.ShouldBe(2);

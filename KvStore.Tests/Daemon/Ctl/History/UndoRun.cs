@@ -131,6 +131,9 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
     {
         if (!key.StartsWith(prefix, StringComparison.Ordinal)) return;
         var record = wanted.GetValueOrDefault(key);
+
+        // While the log is ahead of the clocks, a partition's time may lag behind the nodes', and keep its record alive.
+        if (record is not null && now == was && now == record) return;
         var isExpired = record?.ExpiresAtMs <= scene.LogMs;
         if (record is not null && !isExpired) (now?.Content).ShouldBe(record.Content, $"{key}\n{story}");
         else if (name == "import" || was?.IsLeased == true) now.ShouldBe(was, $"{key}\n{story}");
