@@ -14,6 +14,9 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
 {
     public const string UseBackup =
         "choose a later time, or use a backup: 'kvctl snapshot restore DIRECTORY --at TIME'";
+    private const string DoubtAdvice = "give another time, or a revision from 'kvctl history show KEY'. "
+        + "'kvctl rollback --recorded-times' goes by the times that it lists";
+
     private const long FutureMs = 1_000;
 
     /// <summary>The latest time that the user may mean.</summary>
@@ -116,20 +119,30 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
         };
     }
 
+    /// <summary>An expiry goes by the clock of its time, which may have been behind by as much as its change is in doubt.</summary>
+    private RecordedChange? IfLive(KeyHistory history, RecordedChange last)
+    {
+        if (last.IsLiveAt(TimeMs)) return last;
+        if (!last.IsLiveAt(Math.Max(0, TimeMs - (last.LatestMs - last.EarliestMs)))) return null;
+        throw Refusal(
+            $"the clocks have jumped, so it is unknown whether the record of '{KeyText.Display(history.Key.Span)}' had expired by that time",
+            DoubtAdvice);
+    }
+
     private RecordedChange? At(KeyHistory history)
     {
         if (IsAsRecorded) return history.At(TimeMs);
         var last = history.Changes.LastOrDefault(change => change.LatestMs <= TimeMs);
         var later = history.Changes.Reverse().TakeWhile(change => !ReferenceEquals(change, last));
         if (later.LastOrDefault(change => change.EarliestMs <= LatestMs) is not { } doubtful)
-            return last?.IsLiveAt(TimeMs) == true ? last : null;
+            return last is null ? null : IfLive(history, last);
         var cause = doubtful.Doubt is null ? "the clocks differ"
             : doubtful.MergedMs == 0 ? "the clocks have jumped"
             : "the clocks have jumped, or a node had started alone";
         throw Refusal(
             $"{cause}, so it is unknown whether the change of "
             + $"'{KeyText.Display(history.Key.Span)}' that is dated {DocumentWriter.MomentText(doubtful.TimeMs)} came before that time",
-            "give another time, or a revision from 'kvctl history show KEY'. 'kvctl rollback --recorded-times' goes by the times that it lists");
+            DoubtAdvice);
     }
 
     private static string? VersionOf(string text) =>

@@ -26,6 +26,21 @@ internal sealed class RollbackTimeTests
     }
 
     [Test]
+    public async Task A_record_that_a_jump_has_expired_deletes_no_later_value()
+    {
+        await using var scene = new UndoScene();
+        scene.Put("{shop}/order", "open", ttlMs: 1_800_000);
+        scene.Wait(2_000);
+        var thenMs = scene.Gateway.NowMs;
+        scene.Wait(2_000);
+        scene.SetClocks(UndoScene.HourMs);
+        scene.Put("{shop}/order", "paid");
+
+        var run = await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", $"{scene.Gateway.NowMs - thenMs}ms");
+        (run.Code, scene.ValueOf("{shop}/order")).ShouldBe((5, "paid"), run.Error);
+    }
+
+    [Test]
     public async Task Before_the_upgrade_is_final_a_rollback_after_a_jump_is_refused()
     {
         await using var scene = new UndoScene(options: SimCluster.SmallOptions with { FeatureLevel = 3 });

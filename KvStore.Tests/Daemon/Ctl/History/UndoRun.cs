@@ -14,6 +14,7 @@ namespace KvStore.Tests.Daemon.Ctl.History;
 internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Action<string, long> count)
 {
     private const int Rounds = 6;
+    private const uint ShortTtlMs = 2_000;
 
     private readonly string[] _keys = [.. Enumerable.Range(0, 6).Select(n => $"{prefix}k{n}"), $"{prefix[..^1]}x/outside"];
     private readonly List<(long AtMs, Dictionary<string, Record> State)> _marks = [];
@@ -70,7 +71,7 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         switch (random.Next(10))
         {
             case 0 or 1: scene.Write(WriteOperation.Delete(key)); break;
-            case 2: scene.Put(key, NextValue(), ttlMs: 2_000); break;
+            case 2: scene.Put(key, NextValue(), ttlMs: ShortTtlMs); break;
             case 3: scene.Put(key, NextValue(), ttlMs: 1_800_000); break;
             case 4: scene.Lock(key); break;
             default: scene.Put(key, NextValue()); break;
@@ -138,6 +139,10 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         if (record is not null && !isExpired) (now?.Content).ShouldBe(record.Content, $"{key}\n{story}");
         else if (name == "import" || was?.IsLeased == true) now.ShouldBe(was, $"{key}\n{story}");
         else now.ShouldBeNull($"{key}\n{story}");
+
+        // A history never learns of a record that is older than itself, and expires before the key's next change.
+        if (name == "rollback" && now is null && record == _marks[0].State.GetValueOrDefault(key)
+            && record?.ExpiresAtMs < (ulong)_marks[0].AtMs + ShortTtlMs) return;
         if (isExpired) now.ShouldBe(was, $"{key} cannot return, so it stays\n{story}");
     }
 
