@@ -10,25 +10,36 @@ internal static class ActivityDocument
 
     private const int ShownRows = 20;
 
-    private static Field[] Rates =>
-    [
-        new("client", Shape.Text, "human-readable client; for a key, its busiest one"),
-        new("token", Shape.Text.OrNull(), "that client's token"),
-        new("host", Shape.Text, "its IP address, or the node of a local operator"),
-        new("reads_per_second", Shape.Number, "estimated reads"),
-        new("writes_per_second", Shape.Number, "estimated writes"),
-    ];
+    private static readonly Fields<ActivityRow> s_rates = new Fields<ActivityRow>()
+        .Add("client", Shape.Text, row => $"{row.Client}", "human-readable client; for a key, its busiest one")
+        .Add("token", Shape.OptionalText, row => row.Client.TokenName, "that client's token")
+        .Add("host", Shape.Text, row => row.Client.Host, "its IP address, or the node of a local operator")
+        .Add("reads_per_second", Shape.Fraction(digits: 1), row => RateOf(row.Reads), "estimated reads")
+        .Add("writes_per_second", Shape.Fraction(digits: 1), row => RateOf(row.Writes), "estimated writes");
 
-    private static Field Errors => new(
-        "errors_per_second", Shape.Number,
-        "estimated failures, without failed conditions; a token with prefixes gets 0 for other tokens");
+    private static readonly Fields<ActivityRow> s_client = new Fields<ActivityRow>()
+        .Include(s_rates, row => row)
+        .Add("errors_per_second", Shape.Fraction(digits: 1), row => RateOf(row.Errors),
+            "estimated failures, without failed conditions; a token with prefixes gets 0 for other tokens");
+
+    private static readonly Fields<ActivityRow> s_key = new Fields<ActivityRow>()
+        .Add("key", Shape.Bytes, row => row.Key, "the key")
+        .Add("is_prefix", Shape.Flag, row => row.IsPrefix,
+            "whether it is the start of a scan, a watch, or a key of over 256 bytes")
+        .Include(s_rates, row => row);
+
+    private static readonly Fields<(ActivityReply Reply, NodeNames Names)> s_fields =
+        new Fields<(ActivityReply Reply, NodeNames Names)>()
+        .Add("top_clients", s_client.List, top => top.Reply.Clients, "up to 100 clients, the busiest first")
+        .Add("top_keys", s_key.List, top => top.Reply.Keys,
+            "up to 100 keys that the caller may read, the busiest first")
+        .Add("missing_nodes", Shape.Texts, top => top.Names.All(top.Reply.Missing),
+            "the nodes that have not answered; their requests are missing");
 
     public static void RequireSupport(FeatureLevel level) => level.RequireSupport(FeatureLevel.Retention, "the busiest clients and keys");
 
-    public static DocumentWriter Json(ActivityReply activity, NodeNames names) => new DocumentWriter(Schema, ok: true)
-        .List("top_clients", activity.Clients, (item, row) => WriteRates(item, row).Fraction("errors_per_second", RateOf(row.Errors), 1))
-        .List("top_keys", activity.Keys, (item, row) => WriteRates(item.Bytes("key", row.Key).Flag("is_prefix", row.IsPrefix), row))
-        .Texts("missing_nodes", names.All(activity.Missing));
+    public static DocumentWriter Json(ActivityReply activity, NodeNames names) =>
+        s_fields.Json(Schema, (activity, names));
 
     public static string Text(ActivityReply activity, NodeNames names, bool byKey)
     {
@@ -49,26 +60,11 @@ internal static class ActivityDocument
         return activity.Missing.Count == 0 ? $"{text}" : $"{text}They lack the clients of {string.Join(", ", names.All(activity.Missing))}.\n";
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The busiest clients and keys, estimated from a sample of the last five seconds.",
-        [
-            new("top_clients", Shape.List(Shape.Object([.. Rates, Errors])),
-                "up to 100 clients, the busiest first"),
-            new("top_keys", Shape.List(Shape.Object(
-                [RecordFields.Key, new("is_prefix", Shape.Flag, "whether it is the start of a scan, a watch, or a key of over 256 bytes"), .. Rates])),
-                "up to 100 keys that the caller may read, the busiest first"),
-            new("missing_nodes", Shape.List(Shape.Text), "the nodes that have not answered; their requests are missing"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The busiest clients and keys, estimated from a sample of the last five seconds.");
 
     private static double RateOf(long count) => (double)count / ActivityReply.WindowSeconds;
 
     private static string Shown(long count) =>
         RateOf(count) is > 0 and < 10 ? HumanText.Invariant($"{RateOf(count):F1}") : HumanText.Count((long)RateOf(count));
-
-    private static DocumentWriter WriteRates(DocumentWriter document, ActivityRow row) => document
-        .Text("client", $"{row.Client}")
-        .Optional("token", row.Client.TokenName)
-        .Text("host", row.Client.Host)
-        .Fraction("reads_per_second", RateOf(row.Reads), 1)
-        .Fraction("writes_per_second", RateOf(row.Writes), 1);
 }

@@ -88,7 +88,7 @@ internal sealed class DocumentWriter : IDisposable
         return this;
     }
 
-    private DocumentWriter BytesValue(ReadOnlySpan<byte> bytes)
+    public DocumentWriter BytesValue(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length > SegmentBytes)
         {

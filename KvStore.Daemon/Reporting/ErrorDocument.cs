@@ -7,6 +7,10 @@ internal static class ErrorDocument
 {
     public const string Schema = "kvd.error/1";
 
+    private static readonly Fields<(string? Node, string Reason)> s_missing = new Fields<(string? Node, string Reason)>()
+        .Add("node", Shape.Text.OrNull(), missing => missing.Node, "node name")
+        .Add("reason", Shape.Text, missing => missing.Reason, "why it was unavailable: down, no_answer, disk_full ...");
+
     /// <param name="key">Null when the request was not about one key.</param>
     /// <param name="requested">The consistency asked for; null where there is none to ask for.</param>
     public static DocumentWriter Json(byte[]? key, RequestError error, string? requested, NodeNames names)
@@ -20,7 +24,7 @@ internal static class ErrorDocument
             .Text("outcome", OutcomeText(error))
             .Text("requested", requested)
             .Flag("retryable", error.Retryable)
-            .List("missing", error.Missing, (item, missing) => item.Text("node", names[missing.Node]).Text("reason", missing.Reason))
+            .List("missing", error.Missing.Select(missing => (names[missing.Node], missing.Reason)), s_missing.Write)
             .Optional("advice", error.Advice);
         if (error is { Code: KvError.ConditionFailed, Current: { } current }) document.Text("current_revision", current.IsNone ? null : current.ToString());
         return document;
@@ -35,9 +39,7 @@ internal static class ErrorDocument
             new("outcome", Shape.OneOf("not_applied", "unknown").OrNull(), "for a write, whether it may have taken effect; otherwise null"),
             new("requested", Shape.OneOf("fast", "strong", "local", "quorum", "nearest").OrNull(), "the requested consistency"),
             new("retryable", Shape.Flag, "whether a retry may succeed"),
-            new("missing", Shape.List(Shape.Object(
-                new Field("node", Shape.Text.OrNull(), "node name"),
-                new Field("reason", Shape.Text, "why it was unavailable: down, no_answer, disk_full ..."))), "replicas that were needed but unavailable"),
+            new("missing", s_missing.List, "replicas that were needed but unavailable"),
             new("advice", Shape.Text.OrNull(), "what to do"),
         ],
         optional: [new("current_revision", Shape.Revision.OrNull(), "with condition_failed, if known: the current revision; null if the key does not exist")]);

@@ -7,6 +7,32 @@ internal static class KeyChangeDocument
 {
     public const string Schema = "kvd.key-change/1";
 
+    private static readonly Fields<(KeyHistory History, RecordedChange Change)> s_fields =
+        new Fields<(KeyHistory History, RecordedChange Change)>()
+        .Add("key", Shape.Bytes, row => row.History.Key, "the key")
+        .Add("change", Shape.OneOf("put", "delete", "purge", "baseline"), row => NameOf(row.Change.Kind),
+            "baseline is the record from before the history began")
+        .Add("time", Shape.Moment, row => row.Change.TimeMs, "when the change was made, by the cluster's clock")
+        .Include(RecordFields.RevisionFields("the record, or of its deletion"), row => row.Change.Revision)
+        .Add("by", Shape.Text, row => AuthorOf(row.Change), "human-readable author")
+        .Add("token", Shape.OptionalText, row => row.Change.By.TokenName, "the author's token")
+        .Add("user", Shape.OptionalText, row => UserOf(row.Change.By), "the login user, if the author was an operator")
+        .Add("host", Shape.OptionalText, row => row.Change.By.Host,
+            "the author's IP address, or the node of a local operator")
+        .Add("found", Shape.Flag, row => row.Change.Found, "whether the key had a record afterwards")
+        .Add("value", Shape.Bytes.OrNull(), row => row.Change.Value,
+            "its value; null without a record, without values, and above 256 KiB")
+        .Add("value_bytes", Shape.Integer.OrNull(), row => row.Change.Found ? row.Change.ValueBytes : null,
+            "the size of the value")
+        .Add("expires_at", Shape.Moment.OrNull(), row => (long?)row.Change.ExpiresAtMs,
+            "when that record expires; null: never")
+        .Add("complete_since", Shape.Moment, row => row.History.CompleteSinceMs,
+            "the key's history has every change after this time")
+        .Add("merged_at", Shape.OptionalMoment, row => (ulong)row.Change.MergedMs,
+            "when a fast write that its node had acknowledged alone reached the log")
+        .Add("time_in_doubt", Shape.Flag, row => row.Change.Doubt is not null,
+            "whether the clocks have jumped, so that the time may be wrong");
+
     public static string NameOf(RecordedChangeKind kind) => kind switch
     {
         RecordedChangeKind.Baseline => "baseline",
@@ -24,41 +50,13 @@ internal static class KeyChangeDocument
         .Where(pair => sinceMs == 0 || pair.change.LoggedByMs > sinceMs)
         .Reverse();
 
-    public static DocumentWriter Json(KeyHistory history, RecordedChange change) => new DocumentWriter(Schema, ok: true)
-        .Bytes("key", history.Key.Span)
-        .Text("change", NameOf(change.Kind))
-        .Moment("time", change.TimeMs)
-        .Revision(change.Revision)
-        .Text("by", AuthorOf(change))
-        .Optional("token", change.By.TokenName)
-        .Optional("user", change.By.Kind is AuthorKind.LocalOperator or AuthorKind.RemoteOperator ? change.By.Name : "")
-        .Optional("host", change.By.Host)
-        .Flag("found", change.Found)
-        .BytesOrNull("value", change.Value)
-        .Number("value_bytes", change.Found ? change.ValueBytes : null)
-        .Moment("expires_at", (long?)change.ExpiresAtMs)
-        .Moment("complete_since", history.CompleteSinceMs)
-        .Moment("merged_at", change.MergedMs == 0 ? null : change.MergedMs)
-        .Flag("time_in_doubt", change.Doubt is not null);
+    public static DocumentWriter Json(KeyHistory history, RecordedChange change) =>
+        s_fields.Json(Schema, (history, change));
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "One change in the history of a key.",
-        [
-            RecordFields.Key,
-            new("change", Shape.OneOf("put", "delete", "purge", "baseline"), "baseline is the record from before the history began"),
-            new("time", Shape.Moment, "when the change was made, by the cluster's clock"),
-            .. RecordFields.RevisionFields("the record, or of its deletion"),
-            new("by", Shape.Text, "human-readable author"),
-            new("token", Shape.Text.OrNull(), "the author's token"),
-            new("user", Shape.Text.OrNull(), "the login user, if the author was an operator"),
-            new("host", Shape.Text.OrNull(), "the author's IP address, or the node of a local operator"),
-            new("found", Shape.Flag, "whether the key had a record afterwards"),
-            new("value", Shape.Bytes.OrNull(), "its value; null without a record, without values, and above 256 KiB"),
-            new("value_bytes", Shape.Integer.OrNull(), "the size of the value"),
-            new("expires_at", Shape.Moment.OrNull(), "when that record expires; null: never"),
-            new("complete_since", Shape.Moment, "the key's history has every change after this time"),
-            new("merged_at", Shape.Moment.OrNull(), "when a fast write that its node had acknowledged alone reached the log"),
-            new("time_in_doubt", Shape.Flag, "whether the clocks have jumped, so that the time may be wrong"),
-        ],
+    private static string UserOf(Author author) =>
+        author.Kind is AuthorKind.LocalOperator or AuthorKind.RemoteOperator ? author.Name : "";
+
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "One change in the history of a key.",
         optional: [new("diff", Shape.Text, "with --diff: human-readable changed lines")]);
 }

@@ -5,20 +5,19 @@ namespace KvStore.Daemon.Reporting;
 /// <summary>Teams, absence and preferred zones, as all documents about members have them.</summary>
 internal static class LayoutFields
 {
-    public static Field PreferredZones { get; } =
-        new("preferred_zones", Shape.List(Shape.Text), "the zones that should lead, the best one first");
+    public static readonly Fields<TopologyReply> OfCluster = new Fields<TopologyReply>()
+        .Add("preferred_zones", Shape.Texts, topology => topology.PreferredZones,
+            "the zones that should lead, the best one first");
 
-    public static Field[] OfMember =>
-    [
-        new("team", Shape.Integer.OrNull(), "the members of a team replicate with each other; null if it has none"),
-        new("absent", Shape.Flag, "whether a repair has given its replicas to other nodes, until it is healthy again"),
-    ];
+    public static readonly Fields<string> Zone = new Fields<string>()
+        .Add("zone", Shape.OptionalText, zone => zone, "its failure zone; null if it has none");
 
-    public static DocumentWriter Preferences(this DocumentWriter document, TopologyReply topology) =>
-        document.Texts(PreferredZones.Name, topology.PreferredZones);
-
-    public static DocumentWriter TeamAndAbsence(this DocumentWriter document, TopologyMember member) =>
-        document.Number("team", member.Team == 0 ? null : member.Team).Flag("absent", member.IsAbsent);
+    public static readonly Fields<TopologyMember> OfMember = new Fields<TopologyMember>()
+        .Include(Zone, member => member.Zone)
+        .Add("team", Shape.Integer.OrNull(), member => member.Team == 0 ? null : member.Team,
+            "the members of a team replicate with each other; null if it has none")
+        .Add("absent", Shape.Flag, member => member.IsAbsent,
+            "whether a repair has given its replicas to other nodes, until it is healthy again");
 
     public static bool HasTeams(TopologyReply topology) => topology.Members.Any(member => member.Team != 0);
 

@@ -13,17 +13,21 @@ internal static class LeaseDocument
     /// <summary>The length at which the table truncates a value.</summary>
     private const int MaxShownBytes = 80;
 
-    public static DocumentWriter Json(LeaseInfo lease)
-    {
-        var document = new DocumentWriter(Schema, ok: true)
-            .Bytes("key", lease.Name.Span)
-            .Lease(lease.Id)
-            .Number("ttl_ms", (long)lease.TtlMs)
-            .Number("remaining_ms", (long)lease.RemainingMs)
-            .Number("keys", lease.Keys)
-            .Optional("owner", lease.Owner);
-        return lease.Fence == 0 ? document.Text("fence", null).Text("value", null) : document.Wide("fence", lease.Fence).Bytes("value", lease.Value.Span);
-    }
+    private static readonly Fields<LeaseInfo> s_fields = new Fields<LeaseInfo>()
+        .Add("key", Shape.Bytes, lease => lease.Name, "name of the lease; for a lock, its key")
+        .Add("lease", Shape.Hex, lease => lease.Id, "lease ID")
+        .Add("ttl_ms", Shape.Integer, lease => (long)lease.TtlMs, "its time to live")
+        .Add("remaining_ms", Shape.Integer, lease => (long)lease.RemainingMs,
+            "time until it expires, unless it is renewed")
+        .Add("keys", Shape.Integer, lease => lease.Keys, "number of records attached to it")
+        .Add("owner", Shape.OptionalText, lease => lease.Owner,
+            "the token that granted it; null without one, and before feature level 3")
+        .Add("fence", Shape.Wide.OrNull(), lease => lease.Fence == 0 ? null : lease.Fence,
+            "the lock's fencing token; null unless the record under the name is attached to the lease")
+        .Add("value", Shape.Bytes.OrNull(), lease => lease.Fence == 0 ? null : (ReadOnlyMemory<byte>?)lease.Value,
+            "the first 1,024 bytes of that record's value; for a lock, its holder");
+
+    public static DocumentWriter Json(LeaseInfo lease) => s_fields.Json(Schema, lease);
 
     public static string Table(IReadOnlyCollection<LeaseInfo> leases)
     {
@@ -42,18 +46,8 @@ internal static class LeaseDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A lease, and the holder if it is that of a lock.",
-        [
-            new("key", Shape.Bytes, "name of the lease; for a lock, its key"),
-            new("lease", Shape.Pattern("^[0-9a-f]{16}$"), "lease ID"),
-            new("ttl_ms", Shape.Integer, "its time to live"),
-            new("remaining_ms", Shape.Integer, "time until it expires, unless it is renewed"),
-            new("keys", Shape.Integer, "number of records attached to it"),
-            new("owner", Shape.Text.OrNull(), "the token that granted it; null without one, and before feature level 3"),
-            new("fence", Shape.Wide.OrNull(), "the lock's fencing token; null unless the record under the name is attached to the lease"),
-            new("value", Shape.Bytes.OrNull(), "the first 1,024 bytes of that record's value; for a lock, its holder"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "A lease, and the holder if it is that of a lock.");
 
     private static string Digits(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 

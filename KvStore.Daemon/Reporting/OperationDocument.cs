@@ -12,23 +12,24 @@ internal static class OperationDocument
 
     private const string NotKnown = "-";
 
-    public static DocumentWriter Json(OperationProgress progress)
-    {
-        var operation = progress.Operation;
-        return new DocumentWriter(Schema, ok: true)
-            .Wide("id", operation.Id)
-            .Text("kind", NameOf(operation.Kind))
-            .Text("title", operation.Title)
-            .Optional("node", operation.Name)
-            .Optional("successor", operation.SuccessorName)
-            .Text("state", StateOf(operation))
-            .Moment("started_at", (long)operation.StartedMs)
-            .Moment("ended_at", operation.IsOpen ? null : (long)operation.EndedMs)
-            .Number("replicas", operation.Replicas)
-            .Wide("bytes", operation.Bytes)
-            .Fraction("done", progress.Done, digits: 4)
-            .Texts("waits_for", progress.WaitsFor);
-    }
+    public static readonly Fields<OperationProgress> Fields = new Fields<OperationProgress>()
+        .Add("id", Shape.Wide, op => op.Operation.Id, "operation ID, for 'kvctl op'")
+        .Add("kind", Shape.Word<OperationKind>(), op => op.Operation.Kind, "type of the operation")
+        .Add("title", Shape.Text, op => op.Operation.Title, "human-readable title")
+        .Add("node", Shape.OptionalText, op => op.Operation.Name, "the node that joins, leaves or is replaced")
+        .Add("successor", Shape.OptionalText, op => op.Operation.SuccessorName, "the replacement node")
+        .Add("state", Shape.OneOf("open", "done", "cancelled"), op => StateOf(op.Operation),
+            "whether it has ended, and how")
+        .Add("started_at", Shape.Moment, op => (long)op.Operation.StartedMs, "when it began")
+        .Add("ended_at", Shape.Moment.OrNull(), op => op.Operation.IsOpen ? null : (long)op.Operation.EndedMs,
+            "when it ended")
+        .Add("replicas", Shape.Integer, op => op.Operation.Replicas, "number of replicas to move, at the start")
+        .Add("bytes", Shape.Wide, op => op.Operation.Bytes, "estimated size of those replicas")
+        .Add("done", Shape.Fraction(digits: 4), op => op.Done, "fraction moved, 0 to 1")
+        .Add("waits_for", Shape.Texts, op => op.WaitsFor,
+            "human-readable reasons why the moves are blocked; may be empty");
+
+    public static DocumentWriter Json(OperationProgress progress) => Fields.Json(Schema, progress);
 
     /// <summary>One operation in a few lines.</summary>
     public static string Text(OperationProgress progress)
@@ -63,25 +64,7 @@ internal static class OperationDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A long-running cluster change that moves data.",
-        Fields());
-
-    public static Field[] Fields() =>
-    [
-        new("id", Shape.Wide, "operation ID, for 'kvctl op'"),
-        new("kind", Shape.OneOf([.. Enum.GetValues<OperationKind>().Select(NameOf)]), "type of the operation"),
-        new("title", Shape.Text, "human-readable title"),
-        new("node", Shape.Text.OrNull(), "the node that joins, leaves or is replaced"),
-        new("successor", Shape.Text.OrNull(), "the replacement node"),
-        new("state", Shape.OneOf("open", "done", "cancelled"), "whether it has ended, and how"),
-        new("started_at", Shape.Moment, "when it began"),
-        new("ended_at", Shape.Moment.OrNull(), "when it ended"),
-        new("replicas", Shape.Integer, "number of replicas to move, at the start"),
-        new("bytes", Shape.Wide, "estimated size of those replicas"),
-        new("done", Shape.Number, "fraction moved, 0 to 1"),
-        new("waits_for", Shape.List(Shape.Text), "human-readable reasons why the moves are blocked; may be empty"),
-    ];
+    public static string JsonSchema() => Fields.JsonSchema(Schema, "A long-running cluster change that moves data.");
 
     public static string NameOf(OperationKind kind) => kind.ToString().ToLowerInvariant();
 

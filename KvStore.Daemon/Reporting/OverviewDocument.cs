@@ -28,6 +28,38 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         ("own_write_p99_us", "99th percentile latency of this node's writes", (_, own) => own.WriteP99Us),
     ];
 
+    private static readonly Fields<VoterSet> s_voters = new Fields<VoterSet>()
+        .Add("voters", Shape.List(Shape.List(Shape.Wide)),
+            set => set.Halves.Select(half => half.Select(node => (ulong)node)),
+            "node IDs; two lists in joint consensus")
+        .Add("partitions", Shape.Integer, set => set.Partitions, "how many partitions have these voters");
+
+    private static readonly Fields<ClusterEvent> s_event = new Fields<ClusterEvent>()
+        .Add("at", Shape.Moment, entry => entry.AtMs, "when it happened, or when this node noticed it")
+        .Add("kind", Shape.Word<ClusterEventKind>(), entry => entry.Kind, "what it is about")
+        .Add("text", Shape.Text, entry => entry.Text, "human-readable description");
+
+    private static readonly Fields<OverviewDocument> s_fields = new Fields<OverviewDocument>()
+        .Add("node", Shape.Text, page => page.Node, "the node that answers")
+        .Add("until", Shape.Moment, page => page.UntilMs, "time of the newest sample of the history")
+        .Add("step_seconds", Shape.Integer, _ => Traffic.Seconds, "interval between two samples of the history")
+        .Add("obstacle", Shape.Text.OrNull(), page => page.Cluster is null ? page.BlockedReason : null,
+            "why the node cannot report the cluster's status; null if it can")
+        .Add("status", StatusDocument.Fields.Embedded(StatusDocument.Schema).OrNull(), page => page.Cluster,
+            "the cluster's status")
+        .Add("remarks", Shape.Texts, page => page.Cluster is null ? [] : StatusDocument.RemarksWorstFirst(page.Cluster),
+            "notes and advice for the operator, as in 'kvctl cluster status', most severe first")
+        .Add("voter_sets", s_voters.List, page => page.Cluster?.Survival.VoterSets ?? [],
+            "the present voters of all partitions; a write needs a majority of each list")
+        .Add("changes", Shape.List(OperationDocument.Fields.Embedded(OperationDocument.Schema)), page => page.Changes,
+            "operations in progress")
+        .Add("history", HistoryFields().Object, page => page,
+            "samples of the last hour, newest last; null where this node has no data")
+        .Add("newest_snapshot", Shape.Moment.OrNull(), page => page.SnapshotMs,
+            "when the newest nightly snapshot on this node's host was begun; null if there is none")
+        .Add("events", s_event.List, page => page.Events,
+            "recent events, newest first; a restart of this node forgets all but operations");
+
     /// <summary>One for each sample of <see cref="History"/>.</summary>
     public IReadOnlyList<OwnLatency> Latencies { get; init; } = [];
 
@@ -37,90 +69,21 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
     /// <summary>When the newest nightly snapshot on this host was begun, since the Unix epoch. Null if there is none.</summary>
     public long? SnapshotMs { get; init; }
 
-    public DocumentWriter Json()
+    private IEnumerable<OperationProgress> Changes => Cluster is null ? []
+        : StatusDocument.OpenOperations(Cluster).Select(operation => OperationProgress.Of(operation, Cluster));
+
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
+
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "What the status page of a node shows.");
+
+    private static Fields<OverviewDocument> HistoryFields()
     {
-        var document = new DocumentWriter(Schema, ok: true)
-            .Text("node", Node)
-            .Moment("until", UntilMs)
-            .Number("step_seconds", Traffic.Seconds)
-            .Text("obstacle", Cluster is null ? BlockedReason : null);
-        document.Json.WritePropertyName("status");
-        if (Cluster is null) document.Json.WriteNullValue();
-        else Append(document, StatusDocument.Json(Cluster));
-        document.Texts("remarks", Cluster is null ? [] : StatusDocument.RemarksWorstFirst(Cluster));
-        document.List("voter_sets", Cluster?.Survival.VoterSets ?? [], WriteVoters);
-        document.Json.WriteStartArray("changes");
-        if (Cluster is not null)
-            foreach (var operation in StatusDocument.OpenOperations(Cluster))
-                Append(document, OperationDocument.Json(OperationProgress.Of(operation, Cluster)));
-        document.Json.WriteEndArray();
-        document.Json.WriteStartObject("history");
-        foreach (var (name, _, read) in s_lines)
-        {
-            document.Json.WriteStartArray(name);
-            foreach (var (index, sample) in History.Index())
-            {
-                if (sample is null) document.Json.WriteNullValue();
-                else document.Json.WriteNumberValue(read(sample, Latencies.ElementAtOrDefault(index)));
-            }
-
-            document.Json.WriteEndArray();
-        }
-
-        document.Json.WriteEndObject();
-        return document
-            .Moment("newest_snapshot", SnapshotMs)
-            .List("events", Events, (item, entry) => item.Moment("at", entry.AtMs).Text("kind", WordOf(entry.Kind)).Text("text", entry.Text));
+        var fields = new Fields<OverviewDocument>();
+        foreach (var (name, meaning, read) in s_lines)
+            fields.Add(name, Shape.List(Shape.Integer.OrNull()), page => page.Series(read), meaning);
+        return fields;
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What the status page of a node shows.",
-        [
-            new("node", Shape.Text, "the node that answers"),
-            new("until", Shape.Moment, "time of the newest sample of the history"),
-            new("step_seconds", Shape.Integer, "interval between two samples of the history"),
-            new("obstacle", Shape.Text.OrNull(), "why the node cannot report the cluster's status; null if it can"),
-            new("status", Shape.Part(StatusDocument.Schema, StatusDocument.Fields()).OrNull(), "the cluster's status"),
-            new("remarks", Shape.List(Shape.Text), "notes and advice for the operator, as in 'kvctl cluster status', most severe first"),
-            new(
-                "voter_sets",
-                Shape.List(Shape.Object(
-                    new Field("voters", Shape.List(Shape.List(Shape.Wide)), "node IDs; two lists in joint consensus"),
-                    new Field("partitions", Shape.Integer, "how many partitions have these voters"))),
-                "the present voters of all partitions; a write needs a majority of each list"),
-            new("changes", Shape.List(Shape.Part(OperationDocument.Schema, OperationDocument.Fields())), "operations in progress"),
-            new(
-                "history", Shape.Object([.. s_lines.Select(line => new Field(line.Name, Shape.List(Shape.Integer.OrNull()), line.Meaning))]),
-                "samples of the last hour, newest last; null where this node has no data"),
-            new("newest_snapshot", Shape.Moment.OrNull(), "when the newest nightly snapshot on this node's host was begun; null if there is none"),
-            new(
-                "events",
-                Shape.List(Shape.Object(
-                    new Field("at", Shape.Moment, "when it happened, or when this node noticed it"),
-                    new Field("kind", Shape.OneOf([.. Enum.GetValues<ClusterEventKind>().Select(WordOf)]), "what it is about"),
-                    new Field("text", Shape.Text, "human-readable description"))),
-                "recent events, newest first; a restart of this node forgets all but operations"),
-        ]);
-
-    private static void WriteVoters(DocumentWriter item, VoterSet set)
-    {
-        item.Json.WriteStartArray("voters");
-        foreach (var half in set.Halves)
-        {
-            item.Json.WriteStartArray();
-            foreach (var node in half) item.Json.WriteStringValue($"{node}");
-            item.Json.WriteEndArray();
-        }
-
-        item.Json.WriteEndArray();
-        item.Number("partitions", set.Partitions);
-    }
-
-    private static string WordOf(ClusterEventKind kind) => kind.ToString().ToLowerInvariant();
-
-    /// <summary>Embeds a document without its line feed, because a document is one line.</summary>
-    private static void Append(DocumentWriter document, DocumentWriter part)
-    {
-        using (part) document.Json.WriteRawValue(part.Finish().Span[..^1]);
-    }
+    private IEnumerable<long?> Series(Func<Glance, OwnLatency, long> read) => History.Select(
+        (sample, index) => sample is null ? (long?)null : read(sample, Latencies.ElementAtOrDefault(index)));
 }

@@ -9,9 +9,7 @@ internal static class RecordFields
 
     public static readonly Field Key = new("key", Shape.Bytes, "the key");
 
-    public static readonly Field Zone = new("zone", Shape.Text.OrNull(), "its failure zone; null if it has none");
-
-    public static readonly Field LeaseField = new("lease", Shape.Pattern("^[0-9a-f]{16}$").OrNull(), "ID of the record's lease; null if it has none");
+    public static readonly Field LeaseField = new("lease", Shape.Hex.OrNull(), "ID of the record's lease; null if it has none");
 
     /// <param name="id">0 means none.</param>
     public static DocumentWriter Lease(this DocumentWriter document, ulong id) => document.Text("lease", id == 0 ? null : $"{id:x16}");
@@ -30,12 +28,14 @@ internal static class RecordFields
             .Moment("timestamp", revision.WallMs);
     }
 
-    public static Field[] RevisionFields(string meaning) =>
-    [
-        new("revision", Shape.Revision.OrNull(), $"version and timestamp of {meaning}"),
-        new("version", Shape.Version.OrNull(), "term.index in the partition's log; null for a detached write"),
-        new("timestamp", Shape.Moment.OrNull(), "when the primary accepted the write"),
-    ];
+    public static Fields<WireRevision> RevisionFields(string meaning) => new Fields<WireRevision>()
+        .Add("revision", Shape.Revision.OrNull(), revision => revision.IsNone ? null : revision.ToString(),
+            $"version and timestamp of {meaning}")
+        .Add("version", Shape.Version.OrNull(),
+            revision => revision.IsNone || revision.Index == 0 ? null : revision.VersionText,
+            "term.index in the partition's log; null for a detached write")
+        .Add("timestamp", Shape.Moment.OrNull(), revision => revision.IsNone ? null : revision.WallMs,
+            "when the primary accepted the write");
 
     /// <summary>A text that may be absent: null if it is empty.</summary>
     public static DocumentWriter Optional(this DocumentWriter document, string name, string text) => document.Text(name, text.Length > 0 ? text : null);

@@ -5,110 +5,118 @@ using System.Text.Json;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>A field of a document: present unless it is listed as optional, null where its shape says so.</summary>
-internal sealed record Field(string Name, Shape Shape, string Meaning);
+/// <summary>A shape that also writes its values. Its type says whether a value may be null.</summary>
+internal sealed class Shape<T>(Action<Utf8JsonWriter> describe, Action<DocumentWriter, T> write) : Shape(describe)
+{
+    public Action<DocumentWriter, T> Write { get; } = write;
+
+    /// <summary>The same shape for values that must be converted first.</summary>
+    public Shape<TSource> Of<TSource>(Func<TSource, T> convert) =>
+        new(Describe, (document, source) => Write(document, convert(source)));
+
+    public Shape<TSource> OrNull<TSource>(Func<TSource, T> convert) => new(DescribeOrNull, (document, source) =>
+    {
+        if (source is null) document.Json.WriteNullValue();
+        else Write(document, convert(source));
+    });
+}
+
+internal static class ValueShapes
+{
+    public static Shape<T?> OrNull<T>(this Shape<T> shape) where T : struct => shape.OrNull<T?>(value => value!.Value);
+}
+
+internal static class ReferenceShapes
+{
+    public static Shape<T?> OrNull<T>(this Shape<T> shape) where T : class => shape.OrNull<T?>(value => value!);
+}
 
 /// <summary>What a value in a document may be; writes itself as JSON Schema (draft 2020-12).</summary>
-internal sealed class Shape
+internal class Shape(Action<Utf8JsonWriter> describe)
 {
-    private static readonly JsonWriterOptions s_indented = new()
-    {
-        Indented = true,
-        NewLine = "\n",
-        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-    };
+    public static Shape<bool> Flag { get; } = new(Typed("boolean"), (to, value) => to.Json.WriteBooleanValue(value));
 
-    private readonly Action<Utf8JsonWriter> _write;
+    public static Shape<long> Integer { get; } = new(Typed("integer"), (to, value) => to.Json.WriteNumberValue(value));
 
-    private Shape(Action<Utf8JsonWriter> write) => _write = write;
+    public static Shape<string> Text { get; } = new(Typed("string"), (to, value) => to.Json.WriteStringValue(value));
 
-    public static Shape Flag { get; } = Typed("boolean");
+    /// <summary>Null stands for the empty text.</summary>
+    public static Shape<string> OptionalText => Text.OrNull().Of<string>(text => text == "" ? null : text);
 
-    public static Shape Number { get; } = Typed("number");
+    public static Shape<IEnumerable<string>> Texts => List(Text);
 
-    public static Shape Integer { get; } = Typed("integer");
-
-    public static Shape Text { get; } = Typed("string");
+    public static Shape<IEnumerable<int>> Integers => List(Integer.Of<int>(number => number));
 
     /// <summary>A 64-bit number as a string.</summary>
-    public static Shape Wide { get; } = Pattern("^[0-9]+$");
+    public static Shape<ulong> Wide => Pattern("^[0-9]+$").Of<ulong>(number => $"{number}");
 
-    /// <summary>ISO 8601, UTC, milliseconds.</summary>
-    public static Shape Moment { get; } = Pattern("^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\\.[0-9]{3}Z$");
+    public static Shape<long> Count => Wide.Of<long>(count => (ulong)count);
+
+    public static Shape<ulong> Hex => Pattern("^[0-9a-f]{16}$").Of<ulong>(number => $"{number:x16}");
+
+    public static Shape<UInt128> Id => Pattern(ClusterIdText.Pattern).Of<UInt128>(ClusterIdText.Write);
+
+    /// <summary>Milliseconds since the Unix epoch, as ISO 8601 in UTC.</summary>
+    public static Shape<long> Moment =>
+        Pattern("^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\\.[0-9]{3}Z$").Of<long>(DocumentWriter.MomentText);
+
+    /// <summary>Null stands for the time 0.</summary>
+    public static Shape<ulong> OptionalMoment => Moment.OrNull().Of<ulong>(ms => ms == 0 ? null : (long)ms);
 
     /// <summary>term.index</summary>
-    public static Shape Version { get; } = Pattern("^[0-9]+\\.[0-9]+$");
+    public static Shape<string> Version => Pattern("^[0-9]+\\.[0-9]+$");
 
     /// <summary>term.index@milliseconds.counter.node</summary>
-    public static Shape Revision { get; } = Pattern("^[0-9]+\\.[0-9]+@[0-9]+\\.[0-9]+\\.n[0-9]+$");
+    public static Shape<string> Revision => Pattern("^[0-9]+\\.[0-9]+@[0-9]+\\.[0-9]+\\.n[0-9]+$");
 
     /// <summary>Bytes of a key or a value.</summary>
-    public static Shape Bytes { get; } = new(json =>
+    public static Shape<ReadOnlyMemory<byte>> Bytes => new(DescribeBytes, (to, bytes) => to.BytesValue(bytes.Span));
+
+    protected Action<Utf8JsonWriter> Describe { get; } = describe;
+
+    public static Shape<double> Fraction(int digits) =>
+        new(Typed("number"), (to, value) => to.Json.WriteNumberValue(Math.Round(value, digits)));
+
+    public static Shape<string> Pattern(string regex) =>
+        new(Text.Describe + (json => json.WriteString("pattern", regex)), Text.Write);
+
+    public static Shape<string> OneOf(params string[] words) => new(json => Strings(json, "enum", words), Text.Write);
+
+    /// <param name="wordOf">By default, the name in lower case.</param>
+    public static Shape<T> Word<T>(Func<T, string>? wordOf = null, params T[] unused) where T : struct, Enum
     {
-        json.WriteString("type", "object");
-        json.WriteNumber("minProperties", 1);
-        json.WriteNumber("maxProperties", 1);
-        json.WriteStartObject("properties");
-        foreach (var name in (string[])["utf8", "base64"])
+        wordOf ??= value => value.ToString().ToLowerInvariant();
+        return OneOf([.. Enum.GetValues<T>().Except(unused).Select(wordOf)]).Of(wordOf);
+    }
+
+    public static Shape<IEnumerable<T>> List<T>(Shape<T> item) => new(Typed("array") + Nested("items", item), (to, all) =>
+    {
+        to.Json.WriteStartArray();
+        foreach (var value in all) item.Write(to, value);
+        to.Json.WriteEndArray();
+    });
+
+    /// <summary>An object whose names are data. They are written in order.</summary>
+    public static Shape<IReadOnlyDictionary<string, T>> Map<T>(Shape<T> value) =>
+        new(Typed("object") + Nested("additionalProperties", value), InBraces<IReadOnlyDictionary<string, T>>((to, all) =>
         {
-            json.WriteStartObject(name);
-            Text._write(json);
-            json.WriteEndObject();
-        }
+            foreach (var name in all.Keys.Order(StringComparer.Ordinal))
+            {
+                to.Json.WritePropertyName(name);
+                value.Write(to, all[name]);
+            }
+        }));
 
-        json.WriteEndObject();
-        json.WriteBoolean("additionalProperties", false);
-    });
-
-    public static Shape Pattern(string regex) => new(json =>
-    {
-        json.WriteString("type", "string");
-        json.WriteString("pattern", regex);
-    });
-
-    public static Shape OneOf(params string[] words) => new(json =>
-    {
-        json.WriteStartArray("enum");
-        foreach (var word in words) json.WriteStringValue(word);
-        json.WriteEndArray();
-    });
-
-    public static Shape List(Shape item) => new(json =>
-    {
-        json.WriteString("type", "array");
-        Nested(json, "items", item);
-    });
-
-    /// <summary>An object whose names are data.</summary>
-    public static Shape Map(Shape value) => new(json =>
-    {
-        json.WriteString("type", "object");
-        Nested(json, "additionalProperties", value);
-    });
-
-    public static Shape Object(params Field[] fields) => new(json => WriteObject(json, fields, []));
-
-    /// <summary>A whole document inside another one.</summary>
-    public static Shape Part(string name, params Field[] fields) => Object([.. Head(name, ok: true), .. fields]);
-
-    public Shape OrNull() => new(json =>
-    {
-        json.WriteStartArray("anyOf");
-        json.WriteStartObject();
-        _write(json);
-        json.WriteEndObject();
-        json.WriteStartObject();
-        json.WriteString("type", "null");
-        json.WriteEndObject();
-        json.WriteEndArray();
-    });
+    public static Shape<T> Object<T>(Field[] fields, Action<DocumentWriter, T> write) =>
+        new(json => WriteObject(json, fields, []), InBraces(write));
 
     /// <summary>The JSON Schema of a whole document, `schema` and `ok` included.</summary>
     /// <param name="optional">Fields that only some of these documents have.</param>
     public static string Document(string name, bool ok, string meaning, Field[] fields, params Field[] optional)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        using var json = new Utf8JsonWriter(bytes, s_indented);
+        using var json = new Utf8JsonWriter(
+            bytes, new() { Indented = true, NewLine = "\n", Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
         json.WriteStartObject();
         json.WriteString("$schema", "https://json-schema.org/draft/2020-12/schema");
         json.WriteString("$id", name);
@@ -119,13 +127,42 @@ internal sealed class Shape
         return Encoding.UTF8.GetString(bytes.WrittenSpan) + "\n";
     }
 
-    private static Field[] Head(string name, bool ok) =>
+    public static Field[] Head(string name, bool ok) =>
     [
         new("schema", OneOf(name), "the document's type and version"),
         new("ok", new Shape(json => json.WriteBoolean("const", ok)), "whether the request succeeded"),
     ];
 
-    private static Shape Typed(string type) => new(json => json.WriteString("type", type));
+    protected void DescribeOrNull(Utf8JsonWriter json)
+    {
+        json.WriteStartArray("anyOf");
+        foreach (var describe in new[] { Describe, Typed("null") })
+        {
+            json.WriteStartObject();
+            describe(json);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }
+
+    private static void DescribeBytes(Utf8JsonWriter json)
+    {
+        json.WriteString("type", "object");
+        json.WriteNumber("minProperties", 1);
+        json.WriteNumber("maxProperties", 1);
+        Nested("properties", new(Nested("utf8", Text) + Nested("base64", Text)))(json);
+        json.WriteBoolean("additionalProperties", false);
+    }
+
+    private static Action<Utf8JsonWriter> Typed(string type) => json => json.WriteString("type", type);
+
+    private static Action<DocumentWriter, T> InBraces<T>(Action<DocumentWriter, T> write) => (document, value) =>
+    {
+        document.Json.WriteStartObject();
+        write(document, value);
+        document.Json.WriteEndObject();
+    };
 
     // Fields may be added to a document later: a reader ignores the names it does not know.
     private static void WriteObject(Utf8JsonWriter json, Field[] fields, Field[] optional)
@@ -136,20 +173,25 @@ internal sealed class Shape
         {
             json.WriteStartObject(field.Name);
             json.WriteString("description", field.Meaning);
-            field.Shape._write(json);
+            field.Shape.Describe(json);
             json.WriteEndObject();
         }
 
         json.WriteEndObject();
-        json.WriteStartArray("required");
-        foreach (var field in fields) json.WriteStringValue(field.Name);
+        Strings(json, "required", fields.Select(field => field.Name));
+    }
+
+    private static void Strings(Utf8JsonWriter json, string name, IEnumerable<string> values)
+    {
+        json.WriteStartArray(name);
+        foreach (var value in values) json.WriteStringValue(value);
         json.WriteEndArray();
     }
 
-    private static void Nested(Utf8JsonWriter json, string name, Shape shape)
+    private static Action<Utf8JsonWriter> Nested(string name, Shape shape) => json =>
     {
         json.WriteStartObject(name);
-        shape._write(json);
+        shape.Describe(json);
         json.WriteEndObject();
-    }
+    };
 }

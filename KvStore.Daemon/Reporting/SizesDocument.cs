@@ -9,19 +9,31 @@ internal static class SizesDocument
 {
     public const string Schema = "kvd.sizes/1";
 
-    private static Field[] Sizes =>
-    [
-        new("key_bytes", Shape.Integer, "the size of the keys"),
-        new("value_bytes", Shape.Integer, "the size of the values, without compression"),
-    ];
+    private static readonly Fields<SizeRow> s_sizes = new Fields<SizeRow>()
+        .Add("key_bytes", Shape.Integer, row => row.KeyBytes, "the size of the keys")
+        .Add("value_bytes", Shape.Integer, row => row.ValueBytes, "the size of the values, without compression");
 
-    public static DocumentWriter Json(SizeSurvey survey) => Folder(new DocumentWriter(Schema, ok: true), survey.Total)
-        .Number("folder_count", survey.FolderCount)
-        .Number("direct_keys", survey.Direct.Keys)
-        .Number("direct_bytes", survey.Direct.Bytes)
-        .List("folders", survey.Folders, (item, row) => Folder(item, row))
-        .List("largest_keys", survey.LargestKeys, (item, row) => item
-            .Bytes("key", row.Name).Number("key_bytes", row.KeyBytes).Number("value_bytes", row.ValueBytes));
+    private static readonly Fields<SizeRow> s_folder = new Fields<SizeRow>()
+        .Add("prefix", Shape.Bytes, row => row.Name, "the folder, with its separator")
+        .Add("key_count", Shape.Integer, row => row.Keys, "its keys, at any depth")
+        .Include(s_sizes, row => row);
+
+    private static readonly Fields<SizeRow> s_key = new Fields<SizeRow>()
+        .Add("key", Shape.Bytes, row => row.Name, "the key")
+        .Include(s_sizes, row => row);
+
+    private static readonly Fields<SizeSurvey> s_fields = new Fields<SizeSurvey>()
+        .Add("prefix", Shape.Bytes, survey => survey.Total.Name, "the prefix")
+        .Add("key_count", Shape.Integer, survey => survey.Total.Keys, "the number of its keys")
+        .Include(s_sizes, survey => survey.Total)
+        .Add("folder_count", Shape.Integer, survey => survey.FolderCount, "the number of its folders, listed or not")
+        .Add("direct_keys", Shape.Integer, survey => survey.Direct.Keys,
+            "the number of keys without a separator after the prefix")
+        .Add("direct_bytes", Shape.Integer, survey => survey.Direct.Bytes, "the size of those keys and their values")
+        .Add("folders", s_folder.List, survey => survey.Folders, "the largest folders, the largest first")
+        .Add("largest_keys", s_key.List, survey => survey.LargestKeys, "the ten largest records, the largest first");
+
+    public static DocumentWriter Json(SizeSurvey survey) => s_fields.Json(Schema, survey);
 
     public static string Text(SizeSurvey survey)
     {
@@ -44,27 +56,7 @@ internal static class SizesDocument
         void Add(long bytes, long count, string name) => folders.Add(HumanText.Bytes((ulong)bytes), HumanText.Count(count), name);
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The keys and bytes under a prefix.",
-        [
-            new("prefix", Shape.Bytes, "the prefix"),
-            new("key_count", Shape.Integer, "the number of its keys"),
-            .. Sizes,
-            new("folder_count", Shape.Integer, "the number of its folders, listed or not"),
-            new("direct_keys", Shape.Integer, "the number of keys without a separator after the prefix"),
-            new("direct_bytes", Shape.Integer, "the size of those keys and their values"),
-            new("folders", Shape.List(Shape.Object(
-                [
-                    new("prefix", Shape.Bytes, "the folder, with its separator"),
-                    new("key_count", Shape.Integer, "its keys, at any depth"),
-                    .. Sizes,
-                ])),
-                "the largest folders, the largest first"),
-            new("largest_keys", Shape.List(Shape.Object([RecordFields.Key, .. Sizes])), "the ten largest records, the largest first"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "The keys and bytes under a prefix.");
 
     private static string NameOf(SizeRow row) => EscapedText.Shortened(KeyText.Display(row.Name));
-
-    private static DocumentWriter Folder(DocumentWriter document, SizeRow row) =>
-        document.Bytes("prefix", row.Name).Number("key_count", row.Keys).Number("key_bytes", row.KeyBytes).Number("value_bytes", row.ValueBytes);
 }

@@ -19,31 +19,88 @@ internal static class StatusDocument
 
     private const string Reset = "\e[0m";
 
-    public static DocumentWriter Json(ClusterHealth cluster)
-    {
-        var owns = RingShare.Of(cluster.Topology).ToDictionary(s => s.Member.Node, s => s.Owns);
-        var point = NewestRestorePoint.Of(cluster);
-        return new DocumentWriter(Schema, ok: true)
-            .Text("cluster_id", ClusterIdText.Write(cluster.Topology.ClusterId))
-            .Text("health", cluster.Word)
-            .Text("sentence", cluster.Sentence)
-            .Survival(cluster.Survival)
-            .Optional("advice", cluster.Advice)
-            .Wide("topology_version", cluster.Topology.Version)
-            .Number("partitions", cluster.Topology.PartitionCount)
-            .Number("without_primary", cluster.WithoutPrimary)
-            .Flag("paused", cluster.Topology.IsPaused)
-            .Preferences(cluster.Topology)
-            .Number("feature_level", cluster.Topology.Level.Number)
-            .Optional("upgrade", UpgradeNews.Of(cluster))
-            .Texts("shared_hosts", SharedHosts.Of(cluster.Topology))
-            .Moment("restore_point", (long?)point?.Report.TimeMs)
-            .Number("restore_point_age_ms", (long?)point?.Report.AgeMs)
-            .Text("restore_point_node", point?.Node)
-            .Texts("backup_problems", BackupProblem.Of(cluster).Select(problem => problem.What))
-            .List("nodes", cluster.Members, (item, member) => WriteMember(item, member, owns[member.Member.Node]))
-            .Texts("operations", OpenOperations(cluster).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
-    }
+    public static readonly Shape<HealthState> State = Shape.Word<HealthState>(state => state.Name());
+
+    private static readonly Fields<Finding> s_finding = new Fields<Finding>()
+        .Add("state", State, finding => finding.State, "name of the state")
+        .Add("what", Shape.Text, finding => finding.What, "human-readable clause that follows the node's name")
+        .Add("advice", Shape.OptionalText, finding => finding.Advice, "what to do; null if nothing");
+
+    private static readonly Fields<StatusReply?> s_report = new Fields<StatusReply?>()
+        .Add("primaries", Shape.Integer.OrNull(), status => status?.PrimaryCount, "partitions it leads")
+        .Add("data_bytes", Shape.Wide.OrNull(), status => status?.DataBytes, "its data on disk and in memory")
+        .Add("wal_bytes", Shape.Wide.OrNull(), status => status?.WalBytes, "its write-ahead log on disk")
+        .Add("free_bytes", Shape.Wide.OrNull(), status => status?.FreeBytes, "free space on its disk")
+        .Add("fsync_p95_us", Shape.Integer.OrNull(), status => status?.FsyncP95Us,
+            "95th percentile fsync latency, microseconds")
+        .Add("requests_per_second", Shape.Fraction(digits: 1).OrNull(), status => RateOf(status?.Traffic),
+            "client request rate over the last ten seconds")
+        .Add("latency_p99_us", Shape.Integer.OrNull(), status => status?.Traffic.P99Us,
+            "99th percentile latency over the last ten seconds, microseconds; 0 if there were none")
+        .Add("watchers", Shape.Integer.OrNull(), status => status?.Watchers,
+            "watchers that it serves; a watch counts at each node that leads one of its partitions")
+        .Add("leases", Shape.Integer.OrNull(), status => status?.Leases,
+            "leases, including those of locks, in the partitions that it leads")
+        .Add("skew_ms", Shape.Integer.OrNull(), status => status?.SkewMs,
+            "its clock offset from the cluster time; positive is ahead")
+        .Add("release", Shape.Text.OrNull(), status => status?.BuildVersion, "the version of kvd that it runs")
+        .Include(OldFields.NodeVersion, status => status?.BuildVersion);
+
+    private static readonly Fields<(MemberHealth Health, double Owns)> s_member =
+        new Fields<(MemberHealth Health, double Owns)>()
+        .Add("id", Shape.Wide, node => node.Health.Member.Node, "node ID, never reused")
+        .Add("name", Shape.Text, node => node.Health.Member.Name, "node name")
+        .Add("address", Shape.Text, node => node.Health.Member.Address, "advertised host:port")
+        .Include(LayoutFields.OfMember, node => node.Health.Member)
+        .Add("state", State, node => node.Health.State, "the node's most severe state")
+        .Add("findings", s_finding.List, node => node.Health.Findings, "all findings for the node, most severe first")
+        .Add("repair_note", Shape.OptionalText, node => node.Health.RepairNote,
+            "human-readable: when its replicas move or return, or why not")
+        .Add("reachable", Shape.Flag, node => node.Health.Status is not null, "whether it responded")
+        .Add("failure", Shape.Text.OrNull(), node => node.Health.Status is null ? node.Health.Failure : null,
+            "human-readable reason why it did not respond")
+        .Add("owns", Shape.Fraction(digits: 4), node => node.Owns, "the share of all replicas that it holds, 0 to 1")
+        .Add("lag_seconds", Shape.Fraction(digits: 3), node => node.Health.LagMs / 1000.0,
+            "replication lag of its replicas; 0 if below one second")
+        .Include(s_report, node => node.Health.Status);
+
+    private static readonly Fields<NewestRestorePoint?> s_point = new Fields<NewestRestorePoint?>()
+        .Add("restore_point", Shape.Moment.OrNull(), point => (long?)point?.Report.TimeMs,
+            "time of the newest usable restore point on a reachable node's host; null if there is none")
+        .Add("restore_point_age_ms", Shape.Integer.OrNull(), point => (long?)point?.Report.AgeMs, "its age")
+        .Add("restore_point_node", Shape.Text.OrNull(), point => point?.Node, "the node whose host has it");
+
+    public static readonly Fields<ClusterHealth> Fields = new Fields<ClusterHealth>()
+        .Add("cluster_id", Shape.Id, cluster => cluster.Topology.ClusterId, "the cluster ID")
+        .Add("health", Shape.OneOf("healthy", "degraded", "critical"), cluster => cluster.Word,
+            "healthy: any one node may fail; degraded: all requests are served, but a node is not healthy, "
+            + "or another failure may cause an outage; critical: some requests are refused")
+        .Add("sentence", Shape.Text, cluster => cluster.Sentence, "human-readable summary")
+        .Add("survival", SurvivalFields.Present, cluster => cluster.Survival,
+            "which further losses the present voters and the live nodes survive")
+        .Add("advice", Shape.OptionalText, cluster => cluster.Advice,
+            "advice for the whole cluster; null if the findings have it")
+        .Add("topology_version", Shape.Wide, cluster => cluster.Topology.Version, "version of the topology")
+        .Add("partitions", Shape.Integer, cluster => cluster.Topology.PartitionCount, "total number of partitions")
+        .Add("without_primary", Shape.Integer, cluster => cluster.WithoutPrimary,
+            "number of partitions without a primary")
+        .Add("paused", Shape.Flag, cluster => cluster.Topology.IsPaused,
+            "whether 'op pause' has paused replica moves, including those away from a dead node")
+        .Include(LayoutFields.OfCluster, cluster => cluster.Topology)
+        .Add("feature_level", Shape.Integer, cluster => cluster.Topology.Level.Number,
+            "the newest formats that nodes may write; rises some days after an upgrade")
+        .Add("upgrade", Shape.OptionalText, cluster => UpgradeNews.Of(cluster),
+            "human-readable progress of an upgrade; null if there is none")
+        .Add("shared_hosts", Shape.Texts, cluster => SharedHosts.Of(cluster.Topology),
+            "human-readable: the hosts with so many nodes that their failure costs a quorum")
+        .Include(s_point, NewestRestorePoint.Of)
+        .Add("backup_problems", Shape.Texts, cluster => BackupProblem.Of(cluster).Select(problem => problem.What),
+            "human-readable: restore points that are missing, late or unusable")
+        .Add("nodes", s_member.List, cluster => WithShares(cluster), "the members")
+        .Add("operations", Shape.List(Shape.Wide), cluster => OpenOperationIds(cluster),
+            "ids of operations in progress");
+
+    public static DocumentWriter Json(ClusterHealth cluster) => Fields.Json(Schema, cluster);
 
     /// <param name="color">The reader is a terminal that shows colours.</param>
     public static string Text(ClusterHealth cluster, bool color)
@@ -64,37 +121,8 @@ internal static class StatusDocument
     public static IEnumerable<string> RemarksWorstFirst(ClusterHealth cluster) =>
         RankedRemarks(cluster).OrderByDescending(remark => remark.Severity).Select(remark => remark.Text);
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The health of the cluster; unreachable nodes are listed too, with null for the fields that they report.",
-        Fields());
-
-    public static Field[] Fields() =>
-    [
-        new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
-        new(
-            "health", Shape.OneOf("healthy", "degraded", "critical"),
-            "healthy: any one node may fail; degraded: all requests are served, but a node is not healthy, "
-            + "or another failure may cause an outage; critical: some requests are refused"),
-        new("sentence", Shape.Text, "human-readable summary"),
-        new("survival", SurvivalFields.Shape, "which further losses the present voters and the live nodes survive"),
-        new("advice", Shape.Text.OrNull(), "advice for the whole cluster; null if the findings have it"),
-        new("topology_version", Shape.Wide, "version of the topology"),
-        new("partitions", Shape.Integer, "total number of partitions"),
-        new("without_primary", Shape.Integer, "number of partitions without a primary"),
-        new("paused", Shape.Flag, "whether 'op pause' has paused replica moves, including those away from a dead node"),
-        LayoutFields.PreferredZones,
-        new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
-        new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
-        new("shared_hosts", Shape.List(Shape.Text), "human-readable: the hosts with so many nodes that their failure costs a quorum"),
-        new("restore_point", Shape.Moment.OrNull(),
-            "time of the newest usable restore point on a reachable node's host; null if there is none"),
-        new("restore_point_age_ms", Shape.Integer.OrNull(), "its age"),
-        new("restore_point_node", Shape.Text.OrNull(), "the node whose host has it"),
-        new("backup_problems", Shape.List(Shape.Text),
-            "human-readable: restore points that are missing, late or unusable"),
-        new("nodes", Shape.List(Shape.Object(MemberFields())), "the members"),
-        new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
-    ];
+    public static string JsonSchema() => Fields.JsonSchema(
+        Schema, "The health of the cluster; unreachable nodes are listed too, with null for the fields that they report.");
 
     /// <summary>The health in a word and a sentence.</summary>
     /// <param name="color">The reader is a terminal that shows colours.</param>
@@ -116,6 +144,9 @@ internal static class StatusDocument
     }
 
     public static IEnumerable<ClusterOperation> OpenOperations(ClusterHealth cluster) => cluster.Topology.Operations.Where(operation => operation.IsOpen);
+
+    public static IEnumerable<ulong> OpenOperationIds(ClusterHealth cluster) =>
+        OpenOperations(cluster).Select(operation => (ulong)operation.Id);
 
     private static IEnumerable<(int Severity, string Text)> RankedRemarks(ClusterHealth cluster)
     {
@@ -151,69 +182,14 @@ internal static class StatusDocument
             cluster.Members.Aggregate(0UL, (sum, member) => sum + bytes(member.Status?.Usage ?? UsageReport.None));
     }
 
-    private static Field[] MemberFields() =>
-    [
-        new("id", Shape.Wide, "node ID, never reused"),
-        new("name", Shape.Text, "node name"),
-        new("address", Shape.Text, "advertised host:port"),
-        RecordFields.Zone,
-        .. LayoutFields.OfMember,
-        new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "the node's most severe state"),
-        new("findings", Shape.List(Shape.Object(
-            new Field("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "name of the state"),
-            new Field("what", Shape.Text, "human-readable clause that follows the node's name"),
-            new Field("advice", Shape.Text.OrNull(), "what to do; null if nothing"))), "all findings for the node, most severe first"),
-        new("repair_note", Shape.Text.OrNull(), "human-readable: when its replicas move or return, or why not"),
-        new("reachable", Shape.Flag, "whether it responded"),
-        new("failure", Shape.Text.OrNull(), "human-readable reason why it did not respond"),
-        new("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
-        new("lag_seconds", Shape.Number, "replication lag of its replicas; 0 if below one second"),
-        new("primaries", Shape.Integer.OrNull(), "partitions it leads"),
-        new("data_bytes", Shape.Wide.OrNull(), "its data on disk and in memory"),
-        new("wal_bytes", Shape.Wide.OrNull(), "its write-ahead log on disk"),
-        new("free_bytes", Shape.Wide.OrNull(), "free space on its disk"),
-        new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
-        new("requests_per_second", Shape.Number.OrNull(), "client request rate over the last ten seconds"),
-        new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency over the last ten seconds, microseconds; 0 if there were none"),
-        new("watchers", Shape.Integer.OrNull(), "watchers that it serves; a watch counts at each node that leads one of its partitions"),
-        new("leases", Shape.Integer.OrNull(), "leases, including those of locks, in the partitions that it leads"),
-        new("skew_ms", Shape.Integer.OrNull(), "its clock offset from the cluster time; positive is ahead"),
-        new("release", Shape.Text.OrNull(), "the version of kvd that it runs"),
-        OldFields.NodeVersion,
-    ];
-
-    private static void WriteMember(DocumentWriter document, MemberHealth member, double owns)
+    private static IEnumerable<(MemberHealth, double)> WithShares(ClusterHealth cluster)
     {
-        document
-            .Wide("id", member.Member.Node)
-            .Text("name", member.Member.Name)
-            .Text("address", member.Member.Address)
-            .Optional("zone", member.Member.Zone)
-            .TeamAndAbsence(member.Member)
-            .Text("state", member.State.Name())
-            .List(
-                "findings", member.Findings,
-                (item, finding) => item.Text("state", finding.State.Name()).Text("what", finding.What).Optional("advice", finding.Advice))
-            .Optional("repair_note", member.RepairNote)
-            .Flag("reachable", member.Status is not null)
-            .Text("failure", member.Status is null ? member.Failure : null)
-            .Fraction("owns", owns, digits: 4)
-            .Fraction("lag_seconds", member.LagMs / 1000.0, digits: 3)
-            .Number("primaries", member.Status?.PrimaryCount)
-            .Wide("data_bytes", member.Status?.DataBytes)
-            .Wide("wal_bytes", member.Status?.WalBytes)
-            .Wide("free_bytes", member.Status?.FreeBytes)
-            .Number("fsync_p95_us", member.Status?.FsyncP95Us)
-            .Fraction(
-                "requests_per_second",
-                member.Status?.Traffic is { } traffic ? ((double)traffic.Reads + traffic.Writes + traffic.Failures) / Traffic.Seconds : null, digits: 1)
-            .Number("latency_p99_us", member.Status?.Traffic.P99Us)
-            .Number("watchers", member.Status?.Watchers)
-            .Number("leases", member.Status?.Leases)
-            .Number("skew_ms", member.Status?.SkewMs)
-            .Text("release", member.Status?.BuildVersion)
-            .OldVersion(member.Status?.BuildVersion);
+        var owns = RingShare.Of(cluster.Topology).ToDictionary(share => share.Member.Node, share => share.Owns);
+        return cluster.Members.Select(member => (member, owns[member.Member.Node]));
     }
+
+    private static double? RateOf(Traffic? traffic) =>
+        ((double?)traffic?.Reads + traffic?.Writes + traffic?.Failures) / Traffic.Seconds;
 
     private static string Color(HealthLevel level) => level switch
     {

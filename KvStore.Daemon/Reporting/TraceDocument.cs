@@ -12,19 +12,22 @@ internal static class TraceDocument
     /// <summary>Shorter steps would only fill the table.</summary>
     private const int MinUs = 10;
 
-    public static Field Field => new("trace", Shape.List(Shape.Object(
-        new("step", Shape.OneOf([.. Enum.GetValues<StepKind>().Select(NameOf)]), "kind of step"),
-        new("node", Shape.Text.OrNull(), "the node that did it"),
-        new("to", Shape.Text.OrNull(), "destination of a network hop, or the node that had the request; null for other steps"),
-        new("at_us", Shape.Integer, "when it began, in microseconds since the request came to the first node"),
-        new("took_us", Shape.Integer, "how long it took; steps of different nodes overlap"))),
-        "with --trace: the latency breakdown; empty if no node had to wait");
+    private static readonly Fields<(TimelineStep Step, NodeNames Names)> s_step =
+        new Fields<(TimelineStep Step, NodeNames Names)>()
+        .Add("step", Shape.Word<StepKind>(NameOf), row => row.Step.Kind, "kind of step")
+        .Add("node", Shape.Text.OrNull(), row => row.Names[row.Step.Node], "the node that did it")
+        .Add("to", Shape.Text.OrNull(), row => row.Names[row.Step.To],
+            "destination of a network hop, or the node that had the request; null for other steps")
+        .Add("at_us", Shape.Integer, row => row.Step.AtUs,
+            "when it began, in microseconds since the request came to the first node")
+        .Add("took_us", Shape.Integer, row => row.Step.TookUs, "how long it took; steps of different nodes overlap");
+
+    public static Field Field =>
+        new("trace", s_step.List, "with --trace: the latency breakdown; empty if no node had to wait");
 
     /// <param name="steps">Null without --trace.</param>
     public static DocumentWriter Trace(this DocumentWriter document, IReadOnlyList<TimelineStep>? steps, NodeNames names) => steps is null ? document
-        : document.List("trace", steps, (item, step) => item
-            .Text("step", NameOf(step.Kind)).Text("node", names[step.Node]).Text("to", names[step.To]).Number("at_us", step.AtUs)
-            .Number("took_us", step.TookUs));
+        : document.List("trace", steps.Select(step => (step, names)), s_step.Write);
 
     /// <param name="elapsedUs">As kvctl measured it.</param>
     public static string Text(IReadOnlyList<TimelineStep> steps, NodeNames names, long elapsedUs)

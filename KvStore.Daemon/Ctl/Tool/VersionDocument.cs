@@ -12,7 +12,7 @@ internal static class VersionDocument
     public static DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
         .Text("release", BuildInfo.Version)
         .Number("protocol", ProtocolVersion.Max)
-        .OldVersion(BuildInfo.Version);
+        .Text(OldFields.Version.Name, BuildInfo.Version);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The version of this build of kvctl.",

@@ -7,66 +7,48 @@ internal static class OldFields
 {
     public static readonly Field Version = new("version", Shape.Text, "deprecated: use release");
 
-    public static readonly Field NodeVersion = Version with { Shape = Shape.Text.OrNull() };
+    public static readonly Fields<string?> NodeVersion = new Fields<string?>()
+        .Add(Version.Name, Shape.Text.OrNull(), release => release, Version.Meaning);
 
-    public static readonly Field RingReplicas = new("replicas", Shape.List(Shape.Text), "deprecated: use held_by");
+    public static readonly Fields<IEnumerable<string>> RingReplicas = new Fields<IEnumerable<string>>()
+        .Add("replicas", Shape.Texts, nodes => nodes, "deprecated: use held_by");
 
-    public static readonly Field MemberState =
-        new("state", Shape.OneOf("up", "down", "joining", "leaving", "unknown"), "deprecated: use membership and reachable");
-
-    public static readonly Field ExplainReplicas = new("replicas", Shape.List(Shape.Object(
-    [
-        new("node", Shape.Text, "node name"),
-        new("zone", Shape.Text, "its failure zone; may be empty"),
-        new("up", Shape.Flag, "whether it responded"),
-        new("reason", Shape.Text.OrNull(), "why it did not respond"),
-        new("role", Shape.OneOf("primary", "replica", "candidate", "learner", "unknown"), "its Raft role"),
-        new("term", Shape.Wide.OrNull(), "its current term"),
-        new("applied_index", Shape.Wide.OrNull(), "index of its last applied log entry"),
-        new("last_index", Shape.Wide.OrNull(), "index of its last log entry"),
-        new("commit_index", Shape.Wide.OrNull(), "its commit index"),
-        new("found", Shape.Flag, "whether it has a live record"),
-        .. RecordFields.RevisionFields("its record or tombstone"),
-        new("tombstone", Shape.Flag, "whether it has a tombstone for the key"),
-        new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-        new("staleness_ms", Shape.Integer.OrNull(), "upper bound on its staleness; null if there is none"),
-        new("detached_writes", Shape.Integer, "fast writes that it accepted without a primary and has not merged yet"),
-    ])), "deprecated: use nodes");
-
-    public static DocumentWriter OldVersion(this DocumentWriter document, string? release) => document.Text(Version.Name, release);
-
-    public static DocumentWriter OldRingReplicas(this DocumentWriter document, IEnumerable<string> nodes) => document.Texts(RingReplicas.Name, nodes);
-
-    /// <summary>A vacant place has no running node, so it is down.</summary>
-    public static DocumentWriter OldMemberState(this DocumentWriter document, TopologyMember member) => document.Text(MemberState.Name, member switch
-    {
-        { Liveness: Liveness.Down } or { State: Protocol.Messages.MemberState.Vacant } => "down",
-        { State: Protocol.Messages.MemberState.Leaving } => "leaving",
-        { Liveness: Liveness.Up } => "up",
-        _ => "unknown",
-    });
+    public static readonly Fields<TopologyMember> Member = new Fields<TopologyMember>()
+        .Add("state", Shape.OneOf("up", "down", "joining", "leaving", "unknown"), member => StateOf(member),
+            "deprecated: use membership and reachable");
 
     /// <param name="nameOf">Gives the name of a replica's node.</param>
     /// <param name="roleOf">Gives its role, or null if it cannot say what it has.</param>
-    public static DocumentWriter OldExplainReplicas(
-        this DocumentWriter document, ExplainReply reply, Func<ExplainReplica, string> nameOf, Func<ExplainReplica, string?> roleOf) =>
-        document.List(ExplainReplicas.Name, reply.Replicas, (item, replica) =>
-        {
-            var role = roleOf(replica);
-            item.Text("node", nameOf(replica))
-                .Text("zone", replica.Zone)
-                .Flag("up", replica.Reachable)
-                .Text("reason", replica.Reachable ? null : replica.Reason)
-                .Text("role", role ?? "unknown")
-                .Wide("term", role is null ? null : replica.Term)
-                .Wide("applied_index", role is null ? null : replica.AppliedIndex)
-                .Wide("last_index", role is null ? null : replica.LastIndex)
-                .Wide("commit_index", role is null ? null : replica.CommitIndex)
-                .Flag("found", replica.Found)
-                .Revision(replica.Revision)
-                .Flag("tombstone", replica.Tombstone)
-                .Moment("expires_at", (long?)replica.ExpiresAtMs)
-                .Number("staleness_ms", (long?)replica.StalenessMs)
-                .Number("detached_writes", replica.DetachedWrites);
-        });
+    /// <param name="log">The fields about its log, which have not changed.</param>
+    /// <param name="age">Its expiry and staleness, likewise.</param>
+    public static Fields<ExplainReply> ExplainReplicas(
+        Func<ExplainReplica, string> nameOf, Func<ExplainReplica, string?> roleOf,
+        Fields<ExplainReplica> log, Fields<ExplainReplica> age)
+    {
+        var fields = new Fields<ExplainReplica>()
+            .Add("node", Shape.Text, nameOf, "node name")
+            .Add("zone", Shape.Text, replica => replica.Zone, "its failure zone; may be empty")
+            .Add("up", Shape.Flag, replica => replica.Reachable, "whether it responded")
+            .Add("reason", Shape.Text.OrNull(), replica => replica.Reachable ? null : replica.Reason,
+                "why it did not respond")
+            .Add("role", Shape.OneOf("primary", "replica", "candidate", "learner", "unknown"),
+                replica => roleOf(replica) ?? "unknown", "its Raft role")
+            .Include(log, replica => replica)
+            .Add("found", Shape.Flag, replica => replica.Found, "whether it has a live record")
+            .Include(RecordFields.RevisionFields("its record or tombstone"), replica => replica.Revision)
+            .Add("tombstone", Shape.Flag, replica => replica.Tombstone, "whether it has a tombstone for the key")
+            .Include(age, replica => replica)
+            .Add("detached_writes", Shape.Integer, replica => replica.DetachedWrites,
+                "fast writes that it accepted without a primary and has not merged yet");
+        return new Fields<ExplainReply>().Add("replicas", fields.List, reply => reply.Replicas, "deprecated: use nodes");
+    }
+
+    /// <summary>A vacant place has no running node, so it is down.</summary>
+    private static string StateOf(TopologyMember member) => member switch
+    {
+        { Liveness: Liveness.Down } or { State: MemberState.Vacant } => "down",
+        { State: MemberState.Leaving } => "leaving",
+        { Liveness: Liveness.Up } => "up",
+        _ => "unknown",
+    };
 }

@@ -11,6 +11,18 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
 {
     public const string Schema = "kvd.snapshot-chain/1";
 
+    private static readonly Fields<ChainDocument> s_fields = new Fields<ChainDocument>()
+        .Add("file", Shape.Text, chain => chain.File, "path of the snapshot")
+        .Add("cluster_id", Shape.Id.OrNull(), chain => chain.ClusterId,
+            "ID of the source cluster; null if the snapshot cannot be read")
+        .Add("file_bytes", Shape.Count, chain => chain.Bytes, "size of all files")
+        .Add("restore_points", Shape.List(Shape.Moment), chain => chain.TimesMs,
+            "times for --at, oldest first, up to the first problem")
+        .Add("longest_gap_ms", Shape.Integer, chain => chain.LongestGap.To - chain.LongestGap.From,
+            "longest time between two of them")
+        .Add("problem", Shape.Text.OrNull(), chain => chain.Problem,
+            "human-readable: the first file that cannot be used; null if there is none");
+
     private (long From, long To) LongestGap => TimesMs.Zip(TimesMs.Skip(1)).DefaultIfEmpty().MaxBy(gap => gap.Second - gap.First);
 
     public static ChainDocument Of(SnapshotChain chain)
@@ -21,13 +33,7 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
         return new(chain.SnapshotPath, points.FirstOrDefault()?.Cluster, bytes, timesMs, problem);
     }
 
-    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
-        .Text("file", File)
-        .Text("cluster_id", ClusterId is { } id ? ClusterIdText.Write(id) : null)
-        .Wide("file_bytes", (ulong)Bytes)
-        .Texts("restore_points", TimesMs.Select(DocumentWriter.MomentText))
-        .Number("longest_gap_ms", LongestGap.To - LongestGap.From)
-        .Text("problem", Problem);
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     public string Text()
     {
@@ -44,15 +50,5 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
         return Problem is null ? text : $"{text}  broken          {RawArguments.Printable(Problem)}\n";
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A snapshot with its increments.",
-        [
-            new("file", Shape.Text, "path of the snapshot"),
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern).OrNull(), "ID of the source cluster; null if the snapshot cannot be read"),
-            new("file_bytes", Shape.Wide, "size of all files"),
-            new("restore_points", Shape.List(Shape.Moment), "times for --at, oldest first, up to the first problem"),
-            new("longest_gap_ms", Shape.Integer, "longest time between two of them"),
-            new("problem", Shape.Text.OrNull(),
-                "human-readable: the first file that cannot be used; null if there is none"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "A snapshot with its increments.");
 }

@@ -9,17 +9,17 @@ internal sealed record PrefixRestoreDocument(byte[] Prefix, long Saved, PlanDocu
 {
     public const string Schema = "kvd.prefix-restore/1";
 
-    public DocumentWriter Json() =>
-        Plan.AppendTo(new DocumentWriter(Schema, ok: true).Bytes("prefix", Prefix).Wide("saved", (ulong)Saved)).Consistency(Source);
+    private static readonly Fields<PrefixRestoreDocument> s_fields = new Fields<PrefixRestoreDocument>()
+        .Add("prefix", Shape.Bytes, restore => restore.Prefix, "the key prefix, or the key of --key")
+        .Add("saved", Shape.Count, restore => restore.Saved,
+            "records with the prefix in the snapshot, including those that have expired since")
+        .Include(PlanDocument.Fields, restore => restore.Plan)
+        .Include(SnapshotConsistency.Fields, restore => restore.Source);
+
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     public string Text() => $"{Plan.Text()}{SnapshotConsistency.Text(Source)}\n";
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The restore of a prefix from a snapshot, or its dry run.",
-        [
-            new("prefix", Shape.Bytes, "the key prefix, or the key of --key"),
-            new("saved", Shape.Wide, "records with the prefix in the snapshot, including those that have expired since"),
-            .. PlanDocument.Fields,
-            .. SnapshotConsistency.Fields,
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The restore of a prefix from a snapshot, or its dry run.");
 }

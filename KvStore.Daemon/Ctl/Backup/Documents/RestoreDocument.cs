@@ -14,6 +14,19 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
 {
     public const string Schema = "kvd.restore/1";
 
+    private static readonly Fields<RestoreDocument> s_fields = new Fields<RestoreDocument>()
+        .Add("written", Shape.Count, restore => restore.Written, "records that were written")
+        .Add("kept", Shape.Count, restore => restore.Kept,
+            "records of the snapshot that were skipped because their keys exist")
+        .Add("expired", Shape.Count, restore => restore.Expired,
+            "records skipped because they have expired since the snapshot")
+        .Add("records", Shape.Wide, restore => restore.Cluster.Records, "records in the cluster after the restore")
+        .Add("digest", Shape.Hex, restore => restore.Cluster.Digest,
+            "digest of the records without a TTL, as in kvd.snapshot/1")
+        .Add("equal", Shape.Flag, restore => restore.IsEqual, "whether those records match the snapshot exactly")
+        .Add("restored_tokens", Shape.Texts, restore => restore.Tokens, "names of the tokens that were restored")
+        .Include(SnapshotConsistency.Fields, restore => restore.Source);
+
     /// <summary>The end of the newest file that was restored.</summary>
     public SnapshotEnd Source { get; init; } = new(0, []);
 
@@ -23,15 +36,7 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
     /// <summary>Records that expire are left out, because some may be gone by now.</summary>
     public bool IsEqual => Snapshot.Lasting == Cluster.Lasting && Snapshot.Digest == Cluster.Digest;
 
-    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
-        .Wide("written", (ulong)Written)
-        .Wide("kept", (ulong)Kept)
-        .Wide("expired", (ulong)Expired)
-        .Wide("records", Cluster.Records)
-        .Text("digest", $"{Cluster.Digest:x16}")
-        .Flag("equal", IsEqual)
-        .Texts("restored_tokens", Tokens)
-        .Consistency(Source);
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     public string Text()
     {
@@ -52,16 +57,5 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
         return Kept == 0 ? difference : $"{difference}\nA restore never overwrites a key, so the skipped keys may have other values.";
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A snapshot that was restored.",
-        [
-            new("written", Shape.Wide, "records that were written"),
-            new("kept", Shape.Wide, "records of the snapshot that were skipped because their keys exist"),
-            new("expired", Shape.Wide, "records skipped because they have expired since the snapshot"),
-            new("records", Shape.Wide, "records in the cluster after the restore"),
-            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL, as in kvd.snapshot/1"),
-            new("equal", Shape.Flag, "whether those records match the snapshot exactly"),
-            new("restored_tokens", Shape.List(Shape.Text), "names of the tokens that were restored"),
-            .. SnapshotConsistency.Fields,
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "A snapshot that was restored.");
 }

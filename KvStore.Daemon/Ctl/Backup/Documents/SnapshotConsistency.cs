@@ -6,14 +6,10 @@ namespace KvStore.Daemon.Ctl.Backup.Documents;
 /// <summary>Says whether a restore point is of one moment, in all documents about it.</summary>
 internal static class SnapshotConsistency
 {
-    public static Field[] Fields =>
-    [
-        new("consistent", Shape.Flag, "whether all partitions were saved as of one moment"),
-        new("as_of", Shape.Moment.OrNull(), "that moment; null if there is none"),
-    ];
-
-    public static DocumentWriter Consistency(this DocumentWriter document, SnapshotEnd end) =>
-        document.Flag("consistent", end.IsConsistent).Moment("as_of", end.IsConsistent ? end.TimeMs : null);
+    public static readonly Fields<SnapshotEnd> Fields = new Fields<SnapshotEnd>()
+        .Add("consistent", Shape.Flag, end => end.IsConsistent, "whether all partitions were saved as of one moment")
+        .Add("as_of", Shape.Moment.OrNull(), end => end.IsConsistent ? end.TimeMs : null,
+            "that moment; null if there is none");
 
     public static string Text(SnapshotEnd end) => end.IsConsistent
         ? $"Consistent as of {DocumentWriter.MomentText(end.TimeMs)}."

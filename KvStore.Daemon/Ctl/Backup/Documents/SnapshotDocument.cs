@@ -10,6 +10,36 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
 {
     public const string Schema = "kvd.snapshot/1";
 
+    private static readonly Fields<SnapshotDocument> s_fields = new Fields<SnapshotDocument>()
+        .Add("file", Shape.Text, file => file.File, "its path, or - for a pipe")
+        .Add("snapshot_id", Shape.Id, file => file.Head.Id, "unique ID of the snapshot")
+        .Add("cluster_id", Shape.Id, file => file.Head.ClusterId, "ID of the source cluster")
+        .Add("started_at", Shape.Moment, file => (long)file.Head.BeganAtMs,
+            "start time; the snapshot has every strong write acknowledged before it")
+        .Add("ended_at", Shape.Moment, file => (long)file.End.EndedAtMs, "end time; the snapshot has no later write")
+        .Add("partitions", Shape.Integer, file => file.Head.Partitions,
+            "number of partitions; each is captured at one point between start and end")
+        .Add("records", Shape.Wide, file => file.Tally.Records, "number of records")
+        .Add("expiring", Shape.Wide, file => file.Tally.Expiring, "number of records with a TTL")
+        .Add("data_bytes", Shape.Wide, file => file.Tally.Bytes, "total size of keys and values")
+        .Add("file_bytes", Shape.Count, file => file.FileBytes, "size of the file")
+        .Add("digest", Shape.Hex, file => file.Tally.Digest,
+            "digest of the records without a TTL; equal data has an equal digest on any cluster")
+        .Add("release", Shape.Text, file => file.Head.Release, "the version of the kvctl that wrote it")
+        .Add("verified", Shape.Flag, file => file.IsVerified, "whether every byte was checked")
+        .Add("tokens", Shape.Integer, file => file.Tokens?.Tokens.Count ?? 0, "number of access tokens")
+        .Include(SnapshotConsistency.Fields, file => file.End)
+        .Add("pause_us", Shape.Integer, file => file.End.PauseUs,
+            "longest pause of writes, microseconds; a failed attempt counts with its time limit")
+        .Add("incremental", Shape.Flag, file => file.IsIncrement,
+            "whether this is one increment, so that the counts and the digest are of its changes")
+        .Add("full_partitions", Shape.Integer, file => file.FullPartitions,
+            "number of partitions of which the file has all records")
+        .Add("increments", Shape.Integer, file => file.Increments,
+            "number of increments that were verified with their snapshot; the counts and sizes are of all")
+        .Add("deleted_snapshots", Shape.Texts, file => file.Deleted.Select(chain => chain.Snapshot),
+            "paths of the snapshots that --keep has deleted with their increments");
+
     /// <summary>Whether every byte was checked.</summary>
     public bool IsVerified { get; init; }
 
@@ -26,27 +56,7 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
 
     private int FullPartitions => End.Partitions.Count(partition => !partition.IsIncremental);
 
-    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
-        .Text("file", File)
-        .Text("snapshot_id", ClusterIdText.Write(Head.Id))
-        .Text("cluster_id", ClusterIdText.Write(Head.ClusterId))
-        .Moment("started_at", (long)Head.BeganAtMs)
-        .Moment("ended_at", (long)End.EndedAtMs)
-        .Number("partitions", Head.Partitions)
-        .Wide("records", Tally.Records)
-        .Wide("expiring", Tally.Expiring)
-        .Wide("data_bytes", Tally.Bytes)
-        .Wide("file_bytes", (ulong)FileBytes)
-        .Text("digest", $"{Tally.Digest:x16}")
-        .Text("release", Head.Release)
-        .Flag("verified", IsVerified)
-        .Number("tokens", Tokens?.Tokens.Count ?? 0)
-        .Consistency(End)
-        .Number("pause_us", End.PauseUs)
-        .Flag("incremental", IsIncrement)
-        .Number("full_partitions", FullPartitions)
-        .Number("increments", Increments)
-        .Texts("deleted_snapshots", Deleted.Select(chain => chain.Snapshot));
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     /// <summary>An increment takes two lines, because a timer logs one each minute.</summary>
     public string Text(bool withPause = false)
@@ -68,31 +78,8 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
             """;
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A snapshot, an increment, or a verified restore point.",
-        [
-            new("file", Shape.Text, "its path, or - for a pipe"),
-            new("snapshot_id", Shape.Pattern(ClusterIdText.Pattern), "unique ID of the snapshot"),
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "ID of the source cluster"),
-            new("started_at", Shape.Moment, "start time; the snapshot has every strong write acknowledged before it"),
-            new("ended_at", Shape.Moment, "end time; the snapshot has no later write"),
-            new("partitions", Shape.Integer, "number of partitions; each is captured at one point between start and end"),
-            new("records", Shape.Wide, "number of records"),
-            new("expiring", Shape.Wide, "number of records with a TTL"),
-            new("data_bytes", Shape.Wide, "total size of keys and values"),
-            new("file_bytes", Shape.Wide, "size of the file"),
-            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL; equal data has an equal digest on any cluster"),
-            new("release", Shape.Text, "the version of the kvctl that wrote it"),
-            new("verified", Shape.Flag, "whether every byte was checked"),
-            new("tokens", Shape.Integer, "number of access tokens"),
-            .. SnapshotConsistency.Fields,
-            new("pause_us", Shape.Integer, "longest pause of writes, microseconds; a failed attempt counts with its time limit"),
-            new("incremental", Shape.Flag, "whether this is one increment, so that the counts and the digest are of its changes"),
-            new("full_partitions", Shape.Integer, "number of partitions of which the file has all records"),
-            new("increments", Shape.Integer, "number of increments that were verified with their snapshot; the counts and sizes are of all"),
-            new("deleted_snapshots", Shape.List(Shape.Text),
-                "paths of the snapshots that --keep has deleted with their increments"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "A snapshot, an increment, or a verified restore point.");
 
     private static string Describe(DeletedChain chain) =>
         $"Deleted {RawArguments.Printable(chain.Snapshot)}" + chain.Increments switch

@@ -12,12 +12,24 @@ internal static class InitDocument
 {
     public const string Schema = "kvd.init/1";
 
-    public static DocumentWriter Json(InitReply reply) => new DocumentWriter(Schema, ok: true)
-        .Text("state", reply.IsMember ? "member" : "waiting")
-        .Number("size", reply.Size)
-        .Optional("invitation", reply.Invitation)
-        .List("nodes", reply.Nodes, (item, node) => item.Wide("id", node.Node == 0 ? null : node.Node).Text("name", node.Name).Text("address", node.Address))
-        .Wide("operation", reply.Operation?.Id);
+    private static readonly Fields<InitMember> s_node = new Fields<InitMember>()
+        .Add("id", Shape.Wide.OrNull(), node => node.Node == 0 ? null : node.Node,
+            "node ID; null until the cluster is bootstrapped")
+        .Add("name", Shape.Text, node => node.Name, "node name")
+        .Add("address", Shape.Text, node => node.Address, "advertised host:port");
+
+    private static readonly Fields<InitReply> s_fields = new Fields<InitReply>()
+        .Add("state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]),
+            reply => reply.IsMember ? "member" : "waiting",
+            "whether the cluster is bootstrapped; the last two values occur only with --nodes")
+        .Add("size", Shape.Integer, reply => reply.Size, "initial or current number of nodes")
+        .Add("invitation", Shape.OptionalText, reply => reply.Invitation,
+            "the invitation for 'cluster join' on other hosts; set by a bootstrapping node, or by a member on request")
+        .Add("nodes", s_node.List, reply => reply.Nodes, "the nodes that have joined")
+        .Add("operation", Shape.Wide.OrNull(), reply => reply.Operation?.Id,
+            "ID of the operation that moves data to a node that joined later, for 'kvctl op'");
+
+    public static DocumentWriter Json(InitReply reply) => s_fields.Json(Schema, reply);
 
     public static string Text(InitReply reply)
     {
@@ -37,19 +49,7 @@ internal static class InitDocument
     private static string HowToJoin(InitReply reply) =>
         $"run 'sudo kvctl cluster join' within 24 hours, and paste this invitation:\n\n  {reply.Invitation}\n\n";
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The progress of a bootstrap or a join.",
-        [
-            new(
-                "state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]),
-                "whether the cluster is bootstrapped; the last two values occur only with --nodes"),
-            new("size", Shape.Integer, "initial or current number of nodes"),
-            new("invitation", Shape.Text.OrNull(), "the invitation for 'cluster join' on other hosts; set by a bootstrapping node, or by a member on request"),
-            new("nodes", Shape.List(Shape.Object(
-                new Field("id", Shape.Wide.OrNull(), "node ID; null until the cluster is bootstrapped"),
-                new Field("name", Shape.Text, "node name"),
-                new Field("address", Shape.Text, "advertised host:port"))), "the nodes that have joined"),
-            new("operation", Shape.Wide.OrNull(), "ID of the operation that moves data to a node that joined later, for 'kvctl op'"),
-        ],
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The progress of a bootstrap or a join.",
         [new("changed", Shape.Flag, "only from 'cluster init --if-absent': false if the node was a member already"), .. InitWithNodes.Fields]);
 }

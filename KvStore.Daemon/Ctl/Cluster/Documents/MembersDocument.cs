@@ -10,20 +10,26 @@ internal static class MembersDocument
 {
     public const string Schema = "kvd.members/1";
 
-    public static DocumentWriter Json(TopologyReply topology) => new DocumentWriter(Schema, ok: true)
-        .Text("cluster_id", ClusterIdText.Write(topology.ClusterId))
-        .Wide("topology_version", topology.Version)
-        .Preferences(topology)
-        .List("nodes", topology.Members, (item, member) => item
-            .Wide("id", member.Node)
-            .Text("name", member.Name)
-            .Text("address", member.Address)
-            .Optional("zone", member.Zone)
-            .TeamAndAbsence(member)
-            .Number("weight", member.Weight)
-            .Text("membership", MembershipOf(member))
-            .Flag("reachable", member.Liveness == Liveness.Unknown ? null : member.Liveness == Liveness.Up)
-            .OldMemberState(member));
+    private static readonly Fields<TopologyMember> s_member = new Fields<TopologyMember>()
+        .Add("id", Shape.Wide, member => member.Node, "node ID, never reused")
+        .Add("name", Shape.Text, member => member.Name, "node name")
+        .Add("address", Shape.Text, member => member.Address, "advertised host:port")
+        .Include(LayoutFields.OfMember, member => member)
+        .Add("weight", Shape.Integer, member => member.Weight, "its share of the key space relative to the others")
+        .Add("membership", Shape.Word<MemberState>(), member => member.State,
+            "whether the node is active, is leaving, or was lost and awaits a replacement (vacant)")
+        .Add("reachable", Shape.Flag.OrNull(),
+            member => member.Liveness == Liveness.Unknown ? null : member.Liveness == Liveness.Up,
+            "whether the queried node receives its heartbeats")
+        .Include(OldFields.Member, member => member);
+
+    private static readonly Fields<TopologyReply> s_fields = new Fields<TopologyReply>()
+        .Add("cluster_id", Shape.Id, topology => topology.ClusterId, "the cluster ID")
+        .Add("topology_version", Shape.Wide, topology => topology.Version, "version of the topology")
+        .Include(LayoutFields.OfCluster, topology => topology)
+        .Add("nodes", s_member.List, topology => topology.Members, "the members");
+
+    public static DocumentWriter Json(TopologyReply topology) => s_fields.Json(Schema, topology);
 
     public static string Text(TopologyReply topology)
     {
@@ -45,25 +51,8 @@ internal static class MembersDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The members of the cluster, as the queried node sees them.",
-        [
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
-            new("topology_version", Shape.Wide, "version of the topology"),
-            LayoutFields.PreferredZones,
-            new("nodes", Shape.List(Shape.Object([
-                new Field("id", Shape.Wide, "node ID, never reused"),
-                new Field("name", Shape.Text, "node name"),
-                new Field("address", Shape.Text, "advertised host:port"),
-                RecordFields.Zone,
-                .. LayoutFields.OfMember,
-                new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
-                new Field(
-                    "membership", Shape.OneOf([.. Enum.GetNames<MemberState>().Select(name => name.ToLowerInvariant())]),
-                    "whether the node is active, is leaving, or was lost and awaits a replacement (vacant)"),
-                new Field("reachable", Shape.Flag.OrNull(), "whether the queried node receives its heartbeats"),
-                OldFields.MemberState])), "the members"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The members of the cluster, as the queried node sees them.");
 
     /// <summary>One word for both.</summary>
     private static string StateOf(TopologyMember member) => member switch

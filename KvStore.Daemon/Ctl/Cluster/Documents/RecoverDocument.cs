@@ -12,13 +12,20 @@ internal static class RecoverDocument
     public const string Schema = "kvd.recover/1";
     public const string Yes = "yes";
 
-    public static DocumentWriter Json(RecoverReply reply, bool isPlan) => new DocumentWriter(Schema, ok: true)
-        .Flag("plan", isPlan)
-        .Number("partitions", reply.PartitionCount)
-        .List("recovered", reply.Partitions, (item, partition) => item
-            .Number("partition", partition.Partition).Text("node", partition.Node)
-            .Moment("last_entry_at", partition.TimeMs == 0 ? null : (long)partition.TimeMs))
-        .Texts("vacant", reply.Vacant);
+    private static readonly Fields<RecoveredPartition> s_partition = new Fields<RecoveredPartition>()
+        .Add("partition", Shape.Integer, partition => partition.Partition, "partition number")
+        .Add("node", Shape.Text, partition => partition.Node, "the node whose replica the partition recovers from")
+        .Add("last_entry_at", Shape.OptionalMoment, partition => partition.TimeMs,
+            "time of that replica's newest entry; null if no data survived");
+
+    private static readonly Fields<(RecoverReply Reply, bool IsPlan)> s_fields =
+        new Fields<(RecoverReply Reply, bool IsPlan)>()
+        .Add("plan", Shape.Flag, run => run.IsPlan, "whether this was a dry run")
+        .Add("partitions", Shape.Integer, run => run.Reply.PartitionCount, "total number of partitions")
+        .Add("recovered", s_partition.List, run => run.Reply.Partitions, "the partitions that had lost their quorum")
+        .Add("vacant", Shape.Texts, run => run.Reply.Vacant, "lost members that new nodes must replace");
+
+    public static DocumentWriter Json(RecoverReply reply, bool isPlan) => s_fields.Json(Schema, (reply, isPlan));
 
     /// <param name="lost">The members of which the operator says that they are lost.</param>
     public static string Text(RecoverReply reply, bool isPlan, IReadOnlyList<string> lost)
@@ -60,19 +67,8 @@ internal static class RecoverDocument
         _ => $"If they are shut down and their data is permanently lost, type {string.Join(' ', lost)}:",
     };
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The result of a forced recovery, or of its dry run.",
-        [
-            new("plan", Shape.Flag, "whether this was a dry run"),
-            new("partitions", Shape.Integer, "total number of partitions"),
-            new("recovered", Shape.List(Shape.Object(
-                new Field("partition", Shape.Integer, "partition number"),
-                new Field("node", Shape.Text, "the node whose replica the partition recovers from"),
-                new Field(
-                    "last_entry_at", Shape.Moment.OrNull(),
-                    "time of that replica's newest entry; null if no data survived"))), "the partitions that had lost their quorum"),
-            new("vacant", Shape.List(Shape.Text), "lost members that new nodes must replace"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The result of a forced recovery, or of its dry run.");
 
     /// <summary>Formats the range of the times at which the partitions were last written.</summary>
     private static string Span(IReadOnlyCollection<long> times) =>

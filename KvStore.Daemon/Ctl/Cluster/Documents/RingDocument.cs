@@ -12,30 +12,31 @@ internal static class RingDocument
 {
     public const string Schema = "kvd.ring/1";
 
-    public static DocumentWriter Json(TopologyReply topology)
-    {
-        var names = new NodeNames(topology);
-        return new DocumentWriter(Schema, ok: true)
-            .Text("cluster_id", ClusterIdText.Write(topology.ClusterId))
-            .Wide("topology_version", topology.Version)
-            .Number("partitions", topology.PartitionCount)
-            .Preferences(topology)
-            .List("nodes", RingShare.Of(topology), (item, share) => item
-                .Wide("id", share.Member.Node)
-                .Text("name", share.Member.Name)
-                .Optional("zone", share.Member.Zone)
-                .TeamAndAbsence(share.Member)
-                .Number("weight", share.Member.Weight)
-                .Fraction("owns", share.Owns, digits: 4)
-                .Number("replicas", share.Replicas)
-                .Number("preferred", share.Preferred)
-                .Number("primaries", share.Primaries))
-            .List("ring", Enumerable.Range(0, topology.PartitionCount), (item, partition) => item
-                .Number("partition", partition)
-                .Texts("held_by", names.All(topology.ReplicasOf(partition).ToArray()))
-                .Text("primary", names[topology.Leaders[partition]])
-                .OldRingReplicas(names.All(topology.ReplicasOf(partition).ToArray())));
-    }
+    private static readonly Fields<RingShare> s_share = new Fields<RingShare>()
+        .Add("id", Shape.Wide, share => share.Member.Node, "node ID, never reused")
+        .Add("name", Shape.Text, share => share.Member.Name, "node name")
+        .Include(LayoutFields.OfMember, share => share.Member)
+        .Add("weight", Shape.Integer, share => share.Member.Weight, "its share of the key space relative to the others")
+        .Add("owns", Shape.Fraction(digits: 4), share => share.Owns, "the share of all replicas that it holds, 0 to 1")
+        .Add("replicas", Shape.Integer, share => share.Replicas, "partitions it holds")
+        .Add("preferred", Shape.Integer, share => share.Preferred, "partitions it leads in a healthy cluster")
+        .Add("primaries", Shape.Integer, share => share.Primaries, "partitions it leads now");
+
+    private static readonly Fields<Placement> s_partition = new Fields<Placement>()
+        .Add("partition", Shape.Integer, place => place.Partition, "partition number")
+        .Add("held_by", Shape.Texts, place => place.Replicas, "the nodes that hold it, in preference order")
+        .Add("primary", Shape.Text.OrNull(), place => place.Primary, "the node that leads it; null: not known")
+        .Include(OldFields.RingReplicas, place => place.Replicas);
+
+    private static readonly Fields<TopologyReply> s_fields = new Fields<TopologyReply>()
+        .Add("cluster_id", Shape.Id, topology => topology.ClusterId, "the cluster ID")
+        .Add("topology_version", Shape.Wide, topology => topology.Version, "version of the topology")
+        .Add("partitions", Shape.Integer, topology => topology.PartitionCount, "total number of partitions")
+        .Include(LayoutFields.OfCluster, topology => topology)
+        .Add("nodes", s_share.List, topology => RingShare.Of(topology), "the members")
+        .Add("ring", s_partition.List, topology => Placements(topology), "every partition");
+
+    public static DocumentWriter Json(TopologyReply topology) => s_fields.Json(Schema, topology);
 
     public static string Text(TopologyReply topology)
     {
@@ -55,29 +56,17 @@ internal static class RingDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The placement of replicas and primaries, as the queried node sees it.",
-        [
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
-            new("topology_version", Shape.Wide, "version of the topology"),
-            new("partitions", Shape.Integer, "total number of partitions"),
-            LayoutFields.PreferredZones,
-            new("nodes", Shape.List(Shape.Object([
-                new Field("id", Shape.Wide, "node ID, never reused"),
-                new Field("name", Shape.Text, "node name"),
-                RecordFields.Zone,
-                .. LayoutFields.OfMember,
-                new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
-                new Field("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
-                new Field("replicas", Shape.Integer, "partitions it holds"),
-                new Field("preferred", Shape.Integer, "partitions it leads in a healthy cluster"),
-                new Field("primaries", Shape.Integer, "partitions it leads now")])), "the members"),
-            new("ring", Shape.List(Shape.Object(
-                new Field("partition", Shape.Integer, "partition number"),
-                new Field("held_by", Shape.List(Shape.Text), "the nodes that hold it, in preference order"),
-                new Field("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"),
-                OldFields.RingReplicas)), "every partition"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The placement of replicas and primaries, as the queried node sees it.");
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private static IEnumerable<Placement> Placements(TopologyReply topology)
+    {
+        var names = new NodeNames(topology);
+        return Enumerable.Range(0, topology.PartitionCount).Select(partition => new Placement(
+            partition, names.All(topology.ReplicasOf(partition).ToArray()), names[topology.Leaders[partition]]));
+    }
+
+    private sealed record Placement(int Partition, IEnumerable<string> Replicas, string? Primary);
 }

@@ -8,12 +8,17 @@ internal static class StopDocument
 {
     public const string Schema = "kvd.stop/1";
 
-    public static DocumentWriter Json(StopSafety safety) => new DocumentWriter(Schema, ok: true)
-        .Flag("safe", safety.IsSafe)
-        .Number("partitions", safety.PartitionCount)
-        .Number("without_majority", safety.WithoutMajority)
-        .Number("without_replica", safety.WithoutReplica)
-        .Texts("reasons", [.. safety.Reasons, .. safety.Unsaved ?? []]);
+    private static readonly Fields<StopSafety> s_fields = new Fields<StopSafety>()
+        .Add("safe", Shape.Flag, safety => safety.IsSafe, "whether every partition keeps accepting strong writes")
+        .Add("partitions", Shape.Integer, safety => safety.PartitionCount, "total number of partitions")
+        .Add("without_majority", Shape.Integer, safety => safety.WithoutMajority,
+            "partitions that would refuse strong writes")
+        .Add("without_replica", Shape.Integer, safety => safety.WithoutReplica,
+            "those of them that could not be read at all")
+        .Add("reasons", Shape.Texts, safety => [.. safety.Reasons, .. safety.Unsaved ?? []],
+            "human-readable reasons against it: nodes and primaries that are already missing, and writes that no other node has");
+
+    public static DocumentWriter Json(StopSafety safety) => s_fields.Json(Schema, safety);
 
     public static string Text(StopSafety safety)
     {
@@ -31,15 +36,5 @@ internal static class StopDocument
         return HumanText.Wrap($"Not safe: {string.Join(". ", sentences)}.");
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "Whether nodes can be stopped safely now.",
-        [
-            new("safe", Shape.Flag, "whether every partition keeps accepting strong writes"),
-            new("partitions", Shape.Integer, "total number of partitions"),
-            new("without_majority", Shape.Integer, "partitions that would refuse strong writes"),
-            new("without_replica", Shape.Integer, "those of them that could not be read at all"),
-            new(
-                "reasons", Shape.List(Shape.Text),
-                "human-readable reasons against it: nodes and primaries that are already missing, and writes that no other node has"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "Whether nodes can be stopped safely now.");
 }

@@ -52,7 +52,7 @@ internal sealed class InitWithNodes
     /// <summary>The fields that only this form prints.</summary>
     public static Field[] Fields =>
     [
-        new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "only with --nodes: the cluster's identity"),
+        new("cluster_id", Shape.Id, "only with --nodes: the cluster's identity"),
         new("partitions", Shape.Integer, "only with --nodes: how many partitions there are"),
     ];
 

@@ -12,19 +12,25 @@ internal static class ConflictDocument
     /// <summary>The length at which the text output truncates a value.</summary>
     private const int MaxShownBytes = 200;
 
+    private static readonly Fields<(string Id, Conflict Write, NodeNames Names)> s_fields =
+        new Fields<(string Id, Conflict Write, NodeNames Names)>()
+        .Add("conflict", Shape.Text, lost => lost.Id, "conflict ID, for 'kvctl conflicts'")
+        .Add("key", Shape.Bytes, lost => lost.Write.Key, "the key")
+        .Add("reason", Shape.Word<ConflictReason>(WordOf, ConflictReason.None), lost => lost.Write.Reason,
+            "why the write was discarded")
+        .Add("node", Shape.Text.OrNull(), lost => lost.Names[lost.Write.Node], "the node that accepted the write")
+        .Add("written_at", Shape.Moment, lost => WireRevision.MsOf(lost.Write.Ticks),
+            "when the node accepted the write")
+        .Add("deletion", Shape.Flag, lost => lost.Write.IsDeletion, "whether the write was a delete")
+        .Add("expires_at", Shape.OptionalMoment, lost => lost.Write.ExpiresAtMs,
+            "when the discarded value expires; null: never")
+        .Include(RecordFields.RevisionFields("the write that won"), lost => lost.Write.Winner);
+
     /// <param name="now">What the key has now. Null in a list, which has no values.</param>
     public static DocumentWriter Json(KeptConflict kept, NodeNames names, ReadResult? now = null)
     {
         var conflict = kept.Conflict;
-        var document = new DocumentWriter(Schema, ok: true)
-            .Text("conflict", kept.Id.ToString())
-            .Bytes("key", conflict.Key.Span)
-            .Text("reason", WordOf(conflict.Reason))
-            .Text("node", names[conflict.Node])
-            .Moment("written_at", WireRevision.MsOf(conflict.Ticks))
-            .Flag("deletion", conflict.IsDeletion)
-            .Moment("expires_at", conflict.ExpiresAtMs == 0 ? null : (long)conflict.ExpiresAtMs)
-            .Revision(conflict.Winner);
+        var document = s_fields.Json(Schema, (kept.Id.ToString(), conflict, names));
         if (now is not { } found) return document;
         _ = conflict.IsDeletion ? document.Text("value", null) : document.Bytes("value", conflict.Value.Span);
         return found.Found ? document.Bytes("present", found.Value.Span) : document.Text("present", null);
@@ -56,20 +62,8 @@ internal static class ConflictDocument
             + (now.Revision.IsNone ? "" : $"        {now.Revision}{(conflict.IsWinner(now) ? "" : ", newer than the write that won")}\n");
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A fast write that was discarded in a conflict with another write to its key.",
-        [
-            new("conflict", Shape.Text, "conflict ID, for 'kvctl conflicts'"),
-            RecordFields.Key,
-            new(
-                "reason", Shape.OneOf([.. Enum.GetValues<ConflictReason>().Where(reason => reason != ConflictReason.None).Select(WordOf)]),
-                "why the write was discarded"),
-            new("node", Shape.Text.OrNull(), "the node that accepted the write"),
-            new("written_at", Shape.Moment, "when the node accepted the write"),
-            new("deletion", Shape.Flag, "whether the write was a delete"),
-            new("expires_at", Shape.Moment.OrNull(), "when the discarded value expires; null: never"),
-            .. RecordFields.RevisionFields("the write that won"),
-        ],
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "A fast write that was discarded in a conflict with another write to its key.",
         optional:
         [
             new("value", Shape.Bytes.OrNull(), "show only: the discarded value; null for a deletion"),

@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Diagnose.Load;
+using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
@@ -10,27 +11,30 @@ internal static class BenchDocument
 {
     public const string Schema = "kvd.bench/1";
 
-    private static readonly (string Field, string Label, double Quantile)[] s_quantiles =
-        [("p50", "p50", 0.50), ("p95", "p95", 0.95), ("p99", "p99", 0.99), ("p999", "p99.9", 0.999)];
+    private static readonly Fields<LatencyHistogram> s_latency = new Fields<LatencyHistogram>()
+        .Add("p50", Shape.Fraction(digits: 1), latencies => latencies.QuantileNs(0.50) / 1000.0, "median")
+        .Add("p95", Shape.Fraction(digits: 1), latencies => latencies.QuantileNs(0.95) / 1000.0, "95th percentile")
+        .Add("p99", Shape.Fraction(digits: 1), latencies => latencies.QuantileNs(0.99) / 1000.0, "99th percentile")
+        .Add("p999", Shape.Fraction(digits: 1), latencies => latencies.QuantileNs(0.999) / 1000.0, "99.9th percentile")
+        .Add("max", Shape.Fraction(digits: 1), latencies => latencies.MaxNs / 1000.0, "maximum");
 
-    public static DocumentWriter Json(BenchResult result)
-    {
-        var document = new DocumentWriter(Schema, ok: true)
-            .Wide("ops", (ulong)result.Ops)
-            .Fraction("seconds", result.Elapsed.TotalSeconds, digits: 3)
-            .Fraction("ops_per_second", result.OpsPerSecond, digits: 1);
-        document.Json.WriteStartObject("errors");
-        foreach (var (code, count) in result.Errors.OrderBy(e => e.Key, StringComparer.Ordinal)) document.Wide(code, (ulong)count);
-        document.Json.WriteEndObject();
-        document.Json.WriteStartObject("latency_us");
-        foreach (var (field, _, quantile) in s_quantiles) document.Fraction(field, result.Latencies.QuantileNs(quantile) / 1000.0, digits: 1);
-        document.Fraction("max", result.Latencies.MaxNs / 1000.0, digits: 1);
-        document.Json.WriteEndObject();
-        return document.Fraction("client_cpu", result.ClientCpu, digits: 3)
-            .Number("at_a_time", result.Plan.Loops)
-            .Number("connections", result.Plan.Connections)
-            .Number("rate", result.Plan.Rate);
-    }
+    private static readonly Fields<BenchResult> s_fields = new Fields<BenchResult>()
+        .Add("ops", Shape.Count, run => run.Ops, "operations that succeeded")
+        .Add("seconds", Shape.Fraction(digits: 3), run => run.Elapsed.TotalSeconds, "duration of the run")
+        .Add("ops_per_second", Shape.Fraction(digits: 1), run => run.OpsPerSecond, "successful operations per second")
+        .Add("errors", Shape.Map(Shape.Count), run => run.Errors, "failed operations, by error name")
+        .Add("latency_us", s_latency.Object, run => run.Latencies, "latency of successful operations, in microseconds")
+        .Add("client_cpu", Shape.Fraction(digits: 3), run => run.ClientCpu,
+            "the load generator's share of the host's CPU, 0 to 1")
+        .Add("at_a_time", Shape.Integer, run => run.Plan.Loops, "maximum number of requests in flight")
+        .Add("connections", Shape.Integer, run => run.Plan.Connections, "connections per node, shared by all requests")
+        .Add("rate", Shape.Integer.OrNull(), run => run.Plan.Rate,
+            "operations scheduled per second; latency counts from the scheduled start; null without --rate");
+
+    private static readonly (string Label, double Quantile)[] s_quantiles =
+        [("p50", 0.50), ("p95", 0.95), ("p99", 0.99), ("p99.9", 0.999)];
+
+    public static DocumentWriter Json(BenchResult result) => s_fields.Json(Schema, result);
 
     public static string Text(BenchResult result)
     {
@@ -46,24 +50,7 @@ internal static class BenchDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The result of a benchmark.",
-        [
-            new("ops", Shape.Wide, "operations that succeeded"),
-            new("seconds", Shape.Number, "duration of the run"),
-            new("ops_per_second", Shape.Number, "successful operations per second"),
-            new("errors", Shape.Map(Shape.Wide), "failed operations, by error name"),
-            new("latency_us", Shape.Object(
-                new Field("p50", Shape.Number, "median"),
-                new Field("p95", Shape.Number, "95th percentile"),
-                new Field("p99", Shape.Number, "99th percentile"),
-                new Field("p999", Shape.Number, "99.9th percentile"),
-                new Field("max", Shape.Number, "maximum")), "latency of successful operations, in microseconds"),
-            new("client_cpu", Shape.Number, "the load generator's share of the host's CPU, 0 to 1"),
-            new("at_a_time", Shape.Integer, "maximum number of requests in flight"),
-            new("connections", Shape.Integer, "connections per node, shared by all requests"),
-            new("rate", Shape.Integer.OrNull(), "operations scheduled per second; latency counts from the scheduled start; null without --rate"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "The result of a benchmark.");
 
     private static string Load(LoadPlan plan)
     {

@@ -9,8 +9,14 @@ internal static class DoctorDocument
 {
     public const string Schema = "kvd.doctor/1";
 
-    public static DocumentWriter Json(IReadOnlyList<DoctorFinding> findings) => new DocumentWriter(Schema, ok: true)
-        .List("findings", findings, (item, finding) => item.Text("what", finding.What).Text("advice", finding.Advice));
+    private static readonly Fields<DoctorFinding> s_finding = new Fields<DoctorFinding>()
+        .Add("what", Shape.Text, finding => finding.What, "human-readable description")
+        .Add("advice", Shape.Text, finding => finding.Advice, "what to do");
+
+    private static readonly Fields<IEnumerable<DoctorFinding>> s_fields = new Fields<IEnumerable<DoctorFinding>>()
+        .Add("findings", s_finding.List, findings => findings, "the problems found; may be empty");
+
+    public static DocumentWriter Json(IReadOnlyList<DoctorFinding> findings) => s_fields.Json(Schema, findings);
 
     /// <param name="seen">The summary if there are no findings: `3 nodes and this host are healthy`.</param>
     public static string Text(IReadOnlyList<DoctorFinding> findings, string seen)
@@ -21,11 +27,5 @@ internal static class DoctorDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "Risks to the cluster or to the local node.",
-        [
-            new("findings", Shape.List(Shape.Object(
-                new Field("what", Shape.Text, "human-readable description"),
-                new Field("advice", Shape.Text, "what to do"))), "the problems found; may be empty"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "Risks to the cluster or to the local node.");
 }

@@ -14,30 +14,69 @@ internal static class ExplainDocument
 
     private const string None = "-";
 
-    public static DocumentWriter Json(ReadOnlySpan<byte> key, ExplainReply reply)
-    {
-        var document = new DocumentWriter(Schema, ok: true)
-            .Bytes("key", key)
-            .Text("hash", Hex(reply.Hash))
-            .Number("partition", reply.Partition)
-            .Number("partitions", reply.PartitionCount)
-            .Text("ring_position", Hex(reply.RingPosition))
-            .Text("primary", Primary(reply))
-            .List("nodes", reply.Replicas, WriteReplica);
-        WriteVerdict(document, "local_read", reply.LocalRead);
-        WriteVerdict(document, "quorum_read", reply.QuorumRead);
-        WriteVerdict(document, "strong_write", reply.StrongWrite);
-        if (reply.FastWrite.Why.Length > 0) WriteVerdict(document, "fast_write", reply.FastWrite);
-        else document.Text("fast_write", null);
-        return document.OldExplainReplicas(reply, NameOf, Role);
-    }
+    private static readonly Fields<ExplainVerdict> s_verdict = new Fields<ExplainVerdict>()
+        .Add("possible", Shape.Flag, verdict => verdict.Possible, "whether it would succeed now")
+        .Add("why", Shape.Text, verdict => verdict.Why, "the reason");
+
+    private static readonly Fields<ExplainReplica> s_log = new Fields<ExplainReplica>()
+        .Add("term", Shape.Wide.OrNull(), replica => IfKnown(replica, replica.Term), "its current term")
+        .Add("applied_index", Shape.Wide.OrNull(), replica => IfKnown(replica, replica.AppliedIndex),
+            "index of its last applied log entry")
+        .Add("last_index", Shape.Wide.OrNull(), replica => IfKnown(replica, replica.LastIndex),
+            "index of its last log entry")
+        .Add("commit_index", Shape.Wide.OrNull(), replica => IfKnown(replica, replica.CommitIndex), "its commit index");
+
+    private static readonly Fields<ExplainReplica> s_age = new Fields<ExplainReplica>()
+        .Add("expires_at", Shape.Moment.OrNull(), replica => (long?)replica.ExpiresAtMs,
+            "when the record expires; null: never")
+        .Add("staleness_ms", Shape.Integer.OrNull(), replica => (long?)replica.StalenessMs,
+            "upper bound on its staleness; null if there is none");
+
+    private static readonly Fields<ExplainReplica> s_replica = new Fields<ExplainReplica>()
+        .Add("name", Shape.Text, replica => NameOf(replica), "node name")
+        .Include(LayoutFields.Zone, replica => replica.Zone)
+        .Add("reachable", Shape.Flag, replica => replica.Reachable, "whether it responded")
+        .Add("what", Shape.OptionalText, replica => replica.Reason,
+            "human-readable problem: a clause that follows the node's name")
+        .Add("role", Shape.OneOf("primary", "replica", "candidate", "learner").OrNull(), replica => Role(replica),
+            "its Raft role; this and the following fields are null if the replica cannot report its state")
+        .Include(s_log, replica => replica)
+        .Add("found", Shape.Flag.OrNull(), replica => IfKnown(replica, replica.Found), "whether it has a live record")
+        .Include(RecordFields.RevisionFields("its record or tombstone"), replica => replica.Revision)
+        .Add("tombstone", Shape.Flag.OrNull(), replica => IfKnown(replica, replica.Tombstone),
+            "whether it has a tombstone for the key")
+        .Include(s_age, replica => replica)
+        .Add("detached_writes", Shape.Integer.OrNull(), replica => IfKnown(replica, replica.DetachedWrites),
+            "fast writes that it accepted without a primary and has not merged yet");
+
+    private static readonly Fields<ExplainReply> s_partition = new Fields<ExplainReply>()
+        .Add("hash", Shape.Hex, reply => reply.Hash, "XXH3-64 of the key's hash tag")
+        .Add("partition", Shape.Integer, reply => reply.Partition, "the partition that holds the key")
+        .Add("partitions", Shape.Integer, reply => reply.PartitionCount, "total number of partitions")
+        .Add("ring_position", Shape.Hex, reply => reply.RingPosition, "the partition's own position on the ring")
+        .Add("primary", Shape.Text.OrNull(), reply => Primary(reply), "the node that leads it; null: not known")
+        .Add("nodes", s_replica.List, reply => reply.Replicas, "the nodes that hold it, in preference order")
+        .Add("local_read", s_verdict.Object, reply => reply.LocalRead, "whether a local read would succeed now")
+        .Add("quorum_read", s_verdict.Object, reply => reply.QuorumRead, "whether a quorum read would succeed now")
+        .Add("strong_write", s_verdict.Object, reply => reply.StrongWrite, "whether a strong write would succeed now")
+        .Add("fast_write", s_verdict.Object.OrNull(), reply => reply.FastWrite.Why == "" ? null : reply.FastWrite,
+            "whether a fast write would succeed now; null if the node runs an older release")
+        .Include(OldFields.ExplainReplicas(NameOf, Role, s_log, s_age), reply => reply);
+
+    private static readonly Fields<(byte[] Key, ExplainReply Reply)> s_fields =
+        new Fields<(byte[] Key, ExplainReply Reply)>()
+        .Add("key", Shape.Bytes, answer => answer.Key, "the key")
+        .Include(s_partition, answer => answer.Reply);
+
+    public static DocumentWriter Json(ReadOnlySpan<byte> key, ExplainReply reply) =>
+        s_fields.Json(Schema, (key.ToArray(), reply));
 
     public static string Text(ReadOnlySpan<byte> key, ExplainReply reply)
     {
         var text = new StringBuilder();
         text.Append($"{KeyText.Display(key)}\n");
         text.Append(
-            $"partition {reply.Partition} of {reply.PartitionCount}, hash {Hex(reply.Hash)}, "
+            $"partition {reply.Partition} of {reply.PartitionCount}, hash {reply.Hash:x16}, "
             + $"{(Primary(reply) is { } primary ? $"primary {primary}" : "no primary known")}\n\n");
         var table = new TextTable("REPLICA", "ROLE", "APPLIED", "STALE", "RECORD", "VERSION", "WRITTEN").Right("APPLIED", "STALE");
         foreach (var replica in reply.Replicas) table.Add(Row(replica));
@@ -52,77 +91,11 @@ internal static class ExplainDocument
         return text.ToString();
     }
 
-    public static string JsonSchema()
-    {
-        var verdict = Shape.Object(
-            new Field("possible", Shape.Flag, "whether it would succeed now"),
-            new Field("why", Shape.Text, "the reason"));
-        return Shape.Document(
-            Schema, ok: true, "A key's partition, and the state of its replicas.",
-            [
-                RecordFields.Key,
-                new("hash", Shape.Pattern("^[0-9a-f]{16}$"), "XXH3-64 of the key's hash tag"),
-                new("partition", Shape.Integer, "the partition that holds the key"),
-                new("partitions", Shape.Integer, "total number of partitions"),
-                new("ring_position", Shape.Pattern("^[0-9a-f]{16}$"), "the partition's own position on the ring"),
-                new("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"),
-                new("nodes", Shape.List(Shape.Object(ReplicaFields())), "the nodes that hold it, in preference order"),
-                new("local_read", verdict, "whether a local read would succeed now"),
-                new("quorum_read", verdict, "whether a quorum read would succeed now"),
-                new("strong_write", verdict, "whether a strong write would succeed now"),
-                new("fast_write", verdict.OrNull(), "whether a fast write would succeed now; null if the node runs an older release"),
-                OldFields.ExplainReplicas,
-            ]);
-    }
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "A key's partition, and the state of its replicas.");
 
-    private static Field[] ReplicaFields() =>
-    [
-        new("name", Shape.Text, "node name"),
-        RecordFields.Zone,
-        new("reachable", Shape.Flag, "whether it responded"),
-        new("what", Shape.Text.OrNull(), "human-readable problem: a clause that follows the node's name"),
-        new(
-            "role", Shape.OneOf("primary", "replica", "candidate", "learner").OrNull(),
-            "its Raft role; this and the following fields are null if the replica cannot report its state"),
-        new("term", Shape.Wide.OrNull(), "its current term"),
-        new("applied_index", Shape.Wide.OrNull(), "index of its last applied log entry"),
-        new("last_index", Shape.Wide.OrNull(), "index of its last log entry"),
-        new("commit_index", Shape.Wide.OrNull(), "its commit index"),
-        new("found", Shape.Flag.OrNull(), "whether it has a live record"),
-        .. RecordFields.RevisionFields("its record or tombstone"),
-        new("tombstone", Shape.Flag.OrNull(), "whether it has a tombstone for the key"),
-        new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-        new("staleness_ms", Shape.Integer.OrNull(), "upper bound on its staleness; null if there is none"),
-        new("detached_writes", Shape.Integer.OrNull(), "fast writes that it accepted without a primary and has not merged yet"),
-    ];
-
-    private static void WriteReplica(DocumentWriter document, ExplainReplica replica)
-    {
-        var role = Role(replica);
-        document
-            .Text("name", NameOf(replica))
-            .Optional("zone", replica.Zone)
-            .Flag("reachable", replica.Reachable)
-            .Optional("what", replica.Reason)
-            .Text("role", role);
-        foreach (var (name, value) in ((string, ulong)[])[
-            ("term", replica.Term), ("applied_index", replica.AppliedIndex), ("last_index", replica.LastIndex), ("commit_index", replica.CommitIndex)])
-            document.Wide(name, role is null ? null : value);
-        document
-            .Flag("found", role is null ? null : replica.Found)
-            .Revision(replica.Revision)
-            .Flag("tombstone", role is null ? null : replica.Tombstone)
-            .Moment("expires_at", (long?)replica.ExpiresAtMs)
-            .Number("staleness_ms", (long?)replica.StalenessMs)
-            .Number("detached_writes", role is null ? null : replica.DetachedWrites);
-    }
-
-    private static void WriteVerdict(DocumentWriter document, string name, ExplainVerdict verdict)
-    {
-        document.Json.WriteStartObject(name);
-        document.Flag("possible", verdict.Possible).Text("why", verdict.Why);
-        document.Json.WriteEndObject();
-    }
+    private static T? IfKnown<T>(ExplainReplica replica, T value) where T : struct =>
+        Role(replica) is null ? null : value;
 
     private static string[] Row(ExplainReplica replica)
     {
@@ -155,8 +128,6 @@ internal static class ExplainDocument
         ReplicaRole.Learner => "learner",
         _ => null,
     };
-
-    private static string Hex(ulong number) => number.ToString("x16", CultureInfo.InvariantCulture);
 
     private static string Number(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -10,17 +10,32 @@ internal static class GcDocument
 {
     public const string Schema = "kvd.gc/1";
 
+    private static readonly Fields<(GcBlocker Blocker, string Node, long NowMs)> s_obstacle =
+        new Fields<(GcBlocker Blocker, string Node, long NowMs)>()
+        .Add("node", Shape.Text, row => row.Node, "node name")
+        .Add("id", Shape.Wide, row => row.Blocker.Node, "node ID; unlike a name, it is never reused")
+        .Add("obstacle", Shape.Word(unused: FloorObstacle.None), row => row.Blocker.Why,
+            "away: the node is down, and may return with older values; unmerged: it has unmerged fast writes; behind: "
+            + "it has not flushed the deletions to its tables for a long time; removed: it is no longer a member, and may still have fast writes")
+        .Add("away_since", Shape.Moment.OrNull(), row => SinceMs(row.Blocker, row.NowMs),
+            "when the node became unreachable")
+        .Add("counts_until", Shape.Moment.OrNull(), row => UntilMs(row.Blocker, row.NowMs),
+            "when tombstones stop being kept for the node")
+        .Add("held", Shape.Integers, row => row.Blocker.Partitions.Select(partition => (int)partition),
+            "the partitions that keep tombstones for the node");
+
+    private static readonly Fields<(GcReport Report, NodeNames Names, long NowMs)> s_fields =
+        new Fields<(GcReport Report, NodeNames Names, long NowMs)>()
+        .Add("partitions", Shape.Integer, gc => gc.Report.Partitions, "number of partitions checked")
+        .Add("unanswered", Shape.Integer, gc => gc.Report.Unanswered,
+            "number of partitions whose primary did not respond")
+        .Add("obstacles", s_obstacle.List,
+            gc => gc.Report.Blockers.Select(blocker => (blocker, gc.Names[blocker.Node]!, gc.NowMs)),
+            "the nodes that block garbage collection; may be empty");
+
     /// <param name="nowMs">The current time, in ms since the Unix epoch.</param>
-    public static DocumentWriter Json(GcReport report, NodeNames names, long nowMs) => new DocumentWriter(Schema, ok: true)
-        .Number("partitions", report.Partitions)
-        .Number("unanswered", report.Unanswered)
-        .List("obstacles", report.Blockers, (item, blocker) => item
-            .Text("node", names[blocker.Node])
-            .Wide("id", blocker.Node)
-            .Text("obstacle", WordOf(blocker.Why))
-            .Moment("away_since", SinceMs(blocker, nowMs))
-            .Moment("counts_until", UntilMs(blocker, nowMs))
-            .Numbers("held", blocker.Partitions.Select(partition => (int)partition)));
+    public static DocumentWriter Json(GcReport report, NodeNames names, long nowMs) =>
+        s_fields.Json(Schema, (report, names, nowMs));
 
     public static string Text(GcReport report, NodeNames names, long nowMs)
     {
@@ -33,24 +48,8 @@ internal static class GcDocument
                 "Nothing blocks garbage collection. The disk space of deleted and expired records is reclaimed automatically, usually within 30 minutes.");
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What blocks the garbage collection of tombstones.",
-        [
-            new("partitions", Shape.Integer, "number of partitions checked"),
-            new("unanswered", Shape.Integer, "number of partitions whose primary did not respond"),
-            new("obstacles", Shape.List(Shape.Object(
-                new("node", Shape.Text, "node name"),
-                new("id", Shape.Wide, "node ID; unlike a name, it is never reused"),
-                new(
-                    "obstacle", Shape.OneOf([.. Enum.GetValues<FloorObstacle>().Where(why => why != FloorObstacle.None).Select(WordOf)]),
-                    "away: the node is down, and may return with older values; unmerged: it has unmerged fast writes; behind: "
-                    + "it has not flushed the deletions to its tables for a long time; removed: it is no longer a member, and may still have fast writes"),
-                new("away_since", Shape.Moment.OrNull(), "when the node became unreachable"),
-                new("counts_until", Shape.Moment.OrNull(), "when tombstones stop being kept for the node"),
-                new(
-                    "held", Shape.List(Shape.Integer),
-                    "the partitions that keep tombstones for the node"))), "the nodes that block garbage collection; may be empty"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "What blocks the garbage collection of tombstones.");
 
     private static string SentenceOf(GcBlocker blocker, string node, long nowMs) => blocker.Why switch
     {
@@ -71,8 +70,6 @@ internal static class GcDocument
     };
 
     private static string Moment(long? unixMs) => DocumentWriter.MomentText(unixMs!.Value);
-
-    private static string WordOf(FloorObstacle why) => why.ToString().ToLowerInvariant();
 
     private static string Count(int partitions) => partitions == 1 ? "1 partition" : $"{partitions} partitions";
 

@@ -10,20 +10,33 @@ internal static class RepairDocument
 {
     public const string Schema = "kvd.repair/1";
 
-    public static DocumentWriter Json(RepairProgress progress) => new DocumentWriter(Schema, ok: true)
-        .Fraction("done", progress.Done, digits: 4)
-        .Number("partitions", progress.Partitions)
-        .Number("matching", progress.Equal)
-        .Number("replacing", progress.Replacing)
-        .Number("incomplete", progress.Incomplete)
-        .Numbers("undecided", progress.WithoutMajority)
-        .List("corrupt_files", Sorted(progress).Where(found => found.Kind == RepairEventKind.CorruptFile), (item, found) => item
-            .Text("node", found.Node)
-            .Text("file", found.File))
-        .List("replaced_replicas", Sorted(progress).Where(found => found.Kind != RepairEventKind.CorruptFile), (item, found) => item
-            .Text("node", found.Node)
-            .Number("partition", found.Partition)
-            .Text("cause", found.Kind == RepairEventKind.ReplacedCorrupt ? "corruption" : "divergence"));
+    private static readonly Fields<RepairFinding> s_file = new Fields<RepairFinding>()
+        .Add("node", Shape.Text, found => found.Node, "node name")
+        .Add("file", Shape.Text, found => found.File, "the path on that node");
+
+    private static readonly Fields<RepairFinding> s_replica = new Fields<RepairFinding>()
+        .Add("node", Shape.Text, found => found.Node, "node name")
+        .Add("partition", Shape.Integer, found => found.Partition, "partition number")
+        .Add("cause", Shape.OneOf(["corruption", "divergence"]),
+            found => found.Kind == RepairEventKind.ReplacedCorrupt ? "corruption" : "divergence",
+            "corruption: records could not be read; divergence: it differed from the majority");
+
+    private static readonly Fields<RepairProgress> s_fields = new Fields<RepairProgress>()
+        .Add("done", Shape.Fraction(digits: 4), scrub => scrub.Done, "fraction done, 0 to 1; 1 in the last document")
+        .Add("partitions", Shape.Integer, scrub => scrub.Partitions, "number of partitions to scrub")
+        .Add("matching", Shape.Integer, scrub => scrub.Equal, "partitions whose replicas are identical and intact")
+        .Add("replacing", Shape.Integer, scrub => scrub.Replacing,
+            "partitions in which a replica is corrupt or has diverged, and is being replaced")
+        .Add("incomplete", Shape.Integer, scrub => scrub.Incomplete,
+            "partitions that wait, because a replica is unreachable or moving")
+        .Add("undecided", Shape.Integers, scrub => scrub.WithoutMajority,
+            "partitions whose replicas differ, and no majority of them agrees")
+        .Add("corrupt_files", s_file.List, scrub => Sorted(scrub).Where(IsFile),
+            "the tables in which corruption was found since the command began; the node rewrites them")
+        .Add("replaced_replicas", s_replica.List, scrub => Sorted(scrub).Where(found => !IsFile(found)),
+            "the replicas that were replaced since the command began");
+
+    public static DocumentWriter Json(RepairProgress progress) => s_fields.Json(Schema, progress);
 
     /// <summary>Returns the progress line.</summary>
     public static string Line(RepairProgress progress) =>
@@ -34,6 +47,8 @@ internal static class RepairDocument
     public static string Text(RepairProgress progress) =>
         string.Concat(Sorted(progress).GroupBy(found => (found.Node, found.Kind)).Select(group => Describe(group.Key.Node, group.Key.Kind, [.. group])))
         + Verdict(progress);
+
+    private static bool IsFile(RepairFinding found) => found.Kind == RepairEventKind.CorruptFile;
 
     private static IEnumerable<RepairFinding> Sorted(RepairProgress progress) => progress.Findings
         .OrderBy(found => found.Node, StringComparer.Ordinal).ThenBy(found => found.Kind).ThenBy(found => found.Partition)
@@ -60,22 +75,6 @@ internal static class RepairDocument
             + $"and no majority of them agrees ({string.Join(", ", progress.WithoutMajority)}), so kvd cannot tell which one is right. "
             + "Nothing was changed there. This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The progress of a scrub of all replicas; printed whenever it changes.",
-        [
-            new("done", Shape.Number, "fraction done, 0 to 1; 1 in the last document"),
-            new("partitions", Shape.Integer, "number of partitions to scrub"),
-            new("matching", Shape.Integer, "partitions whose replicas are identical and intact"),
-            new("replacing", Shape.Integer, "partitions in which a replica is corrupt or has diverged, and is being replaced"),
-            new("incomplete", Shape.Integer, "partitions that wait, because a replica is unreachable or moving"),
-            new("undecided", Shape.List(Shape.Integer), "partitions whose replicas differ, and no majority of them agrees"),
-            new("corrupt_files", Shape.List(Shape.Object(
-                new("node", Shape.Text, "node name"),
-                new("file", Shape.Text, "the path on that node"))), "the tables in which corruption was found since the command began; the node rewrites them"),
-            new("replaced_replicas", Shape.List(Shape.Object(
-                new("node", Shape.Text, "node name"),
-                new("partition", Shape.Integer, "partition number"),
-                new("cause", Shape.OneOf(["corruption", "divergence"]), "corruption: records could not be read; divergence: it differed from the majority"))),
-                "the replicas that were replaced since the command began"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The progress of a scrub of all replicas; printed whenever it changes.");
 }

@@ -3,6 +3,7 @@ using System.Text;
 using KvStore.Daemon.Ctl.Shared.Live;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
+using NodeRates = (KvStore.Protocol.Health.MemberHealth Member, KvStore.Daemon.Ctl.Shared.Live.TrafficRates? Rates);
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
 
@@ -13,21 +14,42 @@ internal static class TopDocument
 
     private const string NotKnown = "-";
 
+    private static readonly Fields<TrafficRates?> s_rates = new Fields<TrafficRates?>()
+        .Add("reads_per_second", Shape.Fraction(digits: 1).OrNull(), rates => rates?.Reads, "gets and scans served")
+        .Add("writes_per_second", Shape.Fraction(digits: 1).OrNull(), rates => rates?.Writes,
+            "puts, deletes and batches")
+        .Add("failures_per_second", Shape.Fraction(digits: 1).OrNull(), rates => rates?.Failures,
+            "requests that it refused, or whose outcome is unknown");
+
+    private static readonly Fields<NodeRates> s_node = new Fields<NodeRates>()
+        .Add("name", Shape.Text, node => node.Member.Member.Name, "node name")
+        .Add("state", StatusDocument.State, node => node.Member.State, "node state, as in kvd.status/1")
+        .Include(s_rates, node => node.Rates)
+        .Add("latency_p50_us", Shape.Integer.OrNull(), node => node.Member.Status?.Traffic.MedianUs,
+            "median latency over the last ten seconds, microseconds; 0 if there were none")
+        .Add("latency_p99_us", Shape.Integer.OrNull(), node => node.Member.Status?.Traffic.P99Us,
+            "99th percentile latency, likewise")
+        .Add("fsync_p95_us", Shape.Integer.OrNull(), node => node.Member.Status?.FsyncP95Us,
+            "95th percentile fsync latency, microseconds")
+        .Add("watchers", Shape.Integer.OrNull(), node => node.Member.Status?.Watchers,
+            "watchers that it serves, as in kvd.status/1")
+        .Add("leases", Shape.Integer.OrNull(), node => node.Member.Status?.Leases,
+            "leases in the partitions that it leads")
+        .Add("lag_seconds", Shape.Fraction(digits: 3), node => node.Member.LagMs / 1000.0,
+            "replication lag of its replicas; 0 if below one second");
+
+    private static readonly Fields<(ClusterHealth Now, List<NodeRates> Nodes)> s_fields =
+        new Fields<(ClusterHealth Now, List<NodeRates> Nodes)>()
+        .Add("health", Shape.OneOf("healthy", "degraded", "critical"), top => top.Now.Word, "as in kvd.status/1")
+        .Add("sentence", Shape.Text, top => top.Now.Sentence, "human-readable summary")
+        .Include(s_rates, top => Sum(top.Nodes))
+        .Add("nodes", s_node.List, top => top.Nodes, "the members")
+        .Add("operations", Shape.List(Shape.Wide), top => StatusDocument.OpenOperationIds(top.Now),
+            "ids of operations in progress");
+
     /// <param name="before">The rates are those since then.</param>
-    public static DocumentWriter Json(ClusterHealth before, ClusterHealth now)
-    {
-        var rates = Rates(before, now);
-        var document = new DocumentWriter(Schema, ok: true).Text("health", now.Word).Text("sentence", now.Sentence);
-        return WithRates(document, Sum(rates))
-            .List("nodes", rates, (item, node) => WithRates(item.Text("name", node.Member.Member.Name).Text("state", node.Member.State.Name()), node.Rates)
-                .Number("latency_p50_us", node.Member.Status?.Traffic.MedianUs)
-                .Number("latency_p99_us", node.Member.Status?.Traffic.P99Us)
-                .Number("fsync_p95_us", node.Member.Status?.FsyncP95Us)
-                .Number("watchers", node.Member.Status?.Watchers)
-                .Number("leases", node.Member.Status?.Leases)
-                .Fraction("lag_seconds", node.Member.LagMs / 1000.0, digits: 3))
-            .Texts("operations", StatusDocument.OpenOperations(now).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
-    }
+    public static DocumentWriter Json(ClusterHealth before, ClusterHealth now) =>
+        s_fields.Json(Schema, (now, Rates(before, now)));
 
     /// <param name="before">The previous sample, from which the rates are computed.</param>
     /// <param name="color">The reader is a terminal that shows colours.</param>
@@ -41,7 +63,7 @@ internal static class TopDocument
         text.Append('\n');
         var table = new TextTable("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG")
             .Right("READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG");
-        foreach (var (member, rate) in rates.OrderBy(row => row.Item1.Member.Name, NameOrder.Instance))
+        foreach (var (member, rate) in rates.OrderBy(row => row.Member.Member.Name, NameOrder.Instance))
         {
             table.Add(
                 member.Member.Name, member.State.Name(), Rate(rate?.Reads), Rate(rate?.Writes), Rate(rate?.Failures), Time(member.Status?.Traffic.MedianUs),
@@ -53,45 +75,15 @@ internal static class TopDocument
         return text.ToString();
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The cluster's current activity; values are null if a node did not respond or has restarted.",
-        [
-            new("health", Shape.OneOf("healthy", "degraded", "critical"), "as in kvd.status/1"),
-            new("sentence", Shape.Text, "human-readable summary"),
-            .. RateFields(),
-            new("nodes", Shape.List(Shape.Object(
-            [
-                new("name", Shape.Text, "node name"),
-                new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "node state, as in kvd.status/1"),
-                .. RateFields(),
-                new("latency_p50_us", Shape.Integer.OrNull(), "median latency over the last ten seconds, microseconds; 0 if there were none"),
-                new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency, likewise"),
-                new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
-                new("watchers", Shape.Integer.OrNull(), "watchers that it serves, as in kvd.status/1"),
-                new("leases", Shape.Integer.OrNull(), "leases in the partitions that it leads"),
-                new("lag_seconds", Shape.Number, "replication lag of its replicas; 0 if below one second"),
-            ])), "the members"),
-            new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The cluster's current activity; values are null if a node did not respond or has restarted.");
 
-    private static Field[] RateFields() =>
-    [
-        new("reads_per_second", Shape.Number.OrNull(), "gets and scans served"),
-        new("writes_per_second", Shape.Number.OrNull(), "puts, deletes and batches"),
-        new("failures_per_second", Shape.Number.OrNull(), "requests that it refused, or whose outcome is unknown"),
-    ];
-
-    private static DocumentWriter WithRates(DocumentWriter document, TrafficRates? rates) => document
-        .Fraction("reads_per_second", rates?.Reads, digits: 1)
-        .Fraction("writes_per_second", rates?.Writes, digits: 1)
-        .Fraction("failures_per_second", rates?.Failures, digits: 1);
-
-    private static List<(MemberHealth Member, TrafficRates? Rates)> Rates(ClusterHealth before, ClusterHealth now) =>
+    private static List<NodeRates> Rates(ClusterHealth before, ClusterHealth now) =>
         [.. now.Members.Select(member =>
             (member, TrafficRates.Between(before.Members.FirstOrDefault(old => old.Member.Node == member.Member.Node)?.Status, member.Status)))];
 
     /// <summary>Null if no node is known.</summary>
-    private static TrafficRates? Sum(List<(MemberHealth Member, TrafficRates? Rates)> nodes) =>
+    private static TrafficRates? Sum(List<NodeRates> nodes) =>
         nodes.Aggregate((TrafficRates?)null, (sum, node) => node.Rates is { } rates ? sum.GetValueOrDefault() + rates : sum);
 
     private static string Rate(double? perSecond) => perSecond is { } known ? HumanText.Count((long)Math.Round(known)) : NotKnown;

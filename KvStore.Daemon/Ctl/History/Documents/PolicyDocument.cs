@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.History.Documents;
 
@@ -10,14 +11,22 @@ internal static class PolicyDocument
 {
     public const string Schema = "kvd.history-policies/1";
 
+    private static readonly Fields<HistoryPolicy> s_policy = new Fields<HistoryPolicy>()
+        .Add("prefix", Shape.Bytes, policy => policy.Prefix, "the prefix; of several, the longest applies to a key")
+        .Add("keep", Shape.Integer, policy => policy.Keep, "the most changes of one key")
+        .Add("for_ms", Shape.Integer, policy => (long)policy.ForMs,
+            "how long a value is kept after it was replaced or deleted")
+        .Add("complete_since", Shape.Moment, policy => policy.CompleteMs,
+            "each key that has changed after this time has a history");
+
+    private static readonly Fields<PolicySurvey> s_fields = new Fields<PolicySurvey>()
+        .Add("policies", s_policy.List, survey => survey.Policies,
+            "the policies that apply under the command's prefix");
+
     /// <param name="changed">Null if the command changes nothing.</param>
     public static DocumentWriter Json(PolicySurvey survey, bool? changed = null)
     {
-        var document = new DocumentWriter(Schema, ok: true).List("policies", survey.Policies, (item, policy) => item
-            .Bytes("prefix", policy.Prefix.Span)
-            .Number("keep", policy.Keep)
-            .Number("for_ms", (long)policy.ForMs)
-            .Moment("complete_since", policy.CompleteMs));
+        var document = s_fields.Json(Schema, survey);
         return changed is null ? document.Wide("bytes", survey.Bytes) : document.Flag("changed", changed);
     }
 
@@ -38,16 +47,8 @@ internal static class PolicyDocument
         return survey.Bytes == 0 ? $"{text}" : $"{text}The histories take {HumanText.Bytes(survey.Bytes)}.\n";
     }
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The prefixes that have a history.",
-        [
-            new("policies", Shape.List(Shape.Object(
-                new Field("prefix", Shape.Bytes, "the prefix; of several, the longest applies to a key"),
-                new Field("keep", Shape.Integer, "the most changes of one key"),
-                new Field("for_ms", Shape.Integer, "how long a value is kept after it was replaced or deleted"),
-                new Field("complete_since", Shape.Moment, "each key that has changed after this time has a history"))),
-                "the policies that apply under the command's prefix"),
-        ],
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The prefixes that have a history.",
         optional:
         [
             new("bytes", Shape.Wide, "from list: the size of all key histories; 0 with a prefix"),

@@ -11,24 +11,35 @@ internal static class ChangeDocument
 {
     public const string Schema = "kvd.change/1";
 
+    private static readonly Fields<(ChangeReply Reply, bool IsPlan)> s_fields =
+        new Fields<(ChangeReply Reply, bool IsPlan)>()
+        .Add("plan", Shape.Flag, change => change.IsPlan, "whether this was a dry run")
+        .Add("operation", Shape.Wide.OrNull(), change => change.IsPlan ? null : change.Reply.Operation?.Id,
+            "operation ID for 'kvctl op wait'; null if there is nothing to wait for")
+        .Add("title", Shape.Text.OrNull(), change => change.Reply.Operation?.Title,
+            "human-readable title of the operation")
+        .Add("ends", Shape.List(Shape.Wide), change => change.Reply.Ended.Select(ended => (ulong)ended.Id),
+            "IDs of earlier operations on the same nodes, which this one ends")
+        .Add("replicas", Shape.Integer, change => change.Reply.Replicas, "number of replicas to move")
+        .Add("all_replicas", Shape.Integer, change => change.Reply.AllReplicas, "total number of replicas")
+        .Add("bytes", Shape.Wide, change => change.Reply.Bytes, "estimated size of the replicas to move")
+        .Add("seconds", Shape.Integer, change => change.Reply.Seconds,
+            "minimum duration of the moves, given the nodes' 'move_rate'")
+        .Add("given_up", Shape.OptionalText, change => change.Reply.GivenUp,
+            "what is lost by proceeding without an unreachable node; null if nothing is")
+        .Add("warnings", Shape.Texts, change => change.Reply.Warnings,
+            "what may delay the change, or make the cluster less safe")
+        .Add("survival", SurvivalFields.Planned.OrNull(),
+            change => change.Reply.Topology is { } after ? Survival.Planned(after) : null,
+            "which losses the cluster survives afterwards; null if the change does not concern the placement")
+        .Add("topology_version", Shape.Wide, change => change.Reply.Version, "version of the topology");
+
     /// <summary>Running clients learn new members, but one that starts knows only its given addresses.</summary>
     public const string UpdateAddresses =
         "Put the addresses from 'kvctl cluster members' into their connection strings, between the @ and the /, "
         + "and into their lists of endpoints. If you use cluster.members, update it in kvd.conf on all hosts.";
 
-    public static DocumentWriter Json(ChangeReply reply, bool isPlan) => new DocumentWriter(Schema, ok: true)
-        .Flag("plan", isPlan)
-        .Text("operation", reply.Operation is { } operation && !isPlan ? operation.Id.ToString(CultureInfo.InvariantCulture) : null)
-        .Text("title", reply.Operation?.Title)
-        .Texts("ends", reply.Ended.Select(ended => ended.Id.ToString(CultureInfo.InvariantCulture)))
-        .Number("replicas", reply.Replicas)
-        .Number("all_replicas", reply.AllReplicas)
-        .Wide("bytes", reply.Bytes)
-        .Number("seconds", reply.Seconds)
-        .Optional("given_up", reply.GivenUp)
-        .Texts("warnings", reply.Warnings)
-        .Survival(reply.Topology is null ? null : Survival.Planned(reply.Topology), isPlanned: true)
-        .Wide("topology_version", reply.Version);
+    public static DocumentWriter Json(ChangeReply reply, bool isPlan) => s_fields.Json(Schema, (reply, isPlan));
 
     public static string Text(ChangeReply reply, bool isPlan)
     {
@@ -61,23 +72,7 @@ internal static class ChangeDocument
     public static string Begun(ClusterOperation operation) =>
         $"{operation.Title}: {HumanText.Count(operation.Replicas)} replicas, {HumanText.Bytes(operation.Bytes)} (op {operation.Id})\n";
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The effect of a cluster change, or of its dry run.",
-        [
-            new("plan", Shape.Flag, "whether this was a dry run"),
-            new("operation", Shape.Wide.OrNull(), "operation ID for 'kvctl op wait'; null if there is nothing to wait for"),
-            new("title", Shape.Text.OrNull(), "human-readable title of the operation"),
-            new("ends", Shape.List(Shape.Wide), "IDs of earlier operations on the same nodes, which this one ends"),
-            new("replicas", Shape.Integer, "number of replicas to move"),
-            new("all_replicas", Shape.Integer, "total number of replicas"),
-            new("bytes", Shape.Wide, "estimated size of the replicas to move"),
-            new("seconds", Shape.Integer, "minimum duration of the moves, given the nodes' 'move_rate'"),
-            new("given_up", Shape.Text.OrNull(), "what is lost by proceeding without an unreachable node; null if nothing is"),
-            new("warnings", Shape.List(Shape.Text), "what may delay the change, or make the cluster less safe"),
-            new(
-                "survival", SurvivalFields.Shape.OrNull(),
-                "which losses the cluster survives afterwards; null if the change does not concern the placement"),
-            new("topology_version", Shape.Wide, "version of the topology"),
-        ],
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "The effect of a cluster change, or of its dry run.",
         new Field("changed", Shape.Flag, "only from 'token revoke': false if --if-present found no such token"));
 }

@@ -7,12 +7,17 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
 {
     public const string Schema = "kvd.import/1";
 
-    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
-        .Wide("written", (ulong)Written)
-        .Wide("kept", (ulong)Kept)
-        .Wide("expired", (ulong)Expired)
-        .Wide("leased", (ulong)Leased)
-        .Wide("flags_dropped", (ulong)Flagged);
+    private static readonly Fields<ImportDocument> s_fields = new Fields<ImportDocument>()
+        .Add("written", Shape.Count, import => import.Written, "records that were written")
+        .Add("kept", Shape.Count, import => import.Kept,
+            "with --if-absent, or from etcd without values: records skipped because their keys exist")
+        .Add("expired", Shape.Count, import => import.Expired, "records skipped because they have expired")
+        .Add("leased", Shape.Count, import => import.Leased,
+            "keys skipped because they have a lease, in etcd or in the output of a scan")
+        .Add("flags_dropped", Shape.Count, import => import.Flagged,
+            "records of Consul whose flags were not 0; kvd stores no flags");
+
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     public string Text() =>
         $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; existing keys skipped: {HumanText.Count(Kept)}")}.\n"
@@ -20,15 +25,7 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
         + Line("Keys skipped because they have a lease", Leased)
         + Line("Records that lost their Consul flags", Flagged);
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A completed import.",
-        [
-            new("written", Shape.Wide, "records that were written"),
-            new("kept", Shape.Wide, "with --if-absent, or from etcd without values: records skipped because their keys exist"),
-            new("expired", Shape.Wide, "records skipped because they have expired"),
-            new("leased", Shape.Wide, "keys skipped because they have a lease, in etcd or in the output of a scan"),
-            new("flags_dropped", Shape.Wide, "records of Consul whose flags were not 0; kvd stores no flags"),
-        ]);
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "A completed import.");
 
     private static string Line(string what, long count) => count == 0 ? "" : $"{what}: {HumanText.Count(count)}.\n";
 }

@@ -8,27 +8,32 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
 {
     public const string Schema = "kvd.key-plan/1";
 
-    public IReadOnlyList<SkippedKey> Skipped { get; init; } = [];
+    private static readonly Fields<PlannedChange> s_change = new Fields<PlannedChange>()
+        .Add("action", Shape.OneOf("add", "replace", "delete"), change => change.Action, "what happens to the key")
+        .Add("key", Shape.Bytes, change => change.Key, "the key")
+        .Add("diff", Shape.Text.OrNull(), change => change.Diff,
+            "human-readable changed lines; null without --diff or a terminal")
+        .Add("changed_at", Shape.Moment.OrNull(), change => change.ChangedMs,
+            "time of the first change that a rollback undoes");
 
-    public static Field[] Fields =>
-    [
-        new("plan", Shape.Flag, "whether this was a dry run"),
-        new("added", Shape.Wide, "wanted records that the cluster lacked"),
-        new("replaced", Shape.Wide, "records that had another value or expiry time"),
-        new("deleted", Shape.Wide, "records that were not wanted"),
-        new("kept", Shape.Wide, "records that stay: equal ones, those with a lease, and those that the options protect"),
-        new("changes", Shape.List(Shape.Object(
-            new Field("action", Shape.OneOf("add", "replace", "delete"), "what happens to the key"),
-            new Field("key", Shape.Bytes, "the key"),
-            new Field("diff", Shape.Text.OrNull(), "human-readable changed lines; null without --diff or a terminal"),
-            new Field("changed_at", Shape.Moment.OrNull(), "time of the first change that a rollback undoes"))),
-            "the changes in key order; a restore lists them only in a dry run"),
-        new("skipped", Shape.Wide, "keys that are left as they are, although they lack their wanted state; the exit status is then 10"),
-        new("skipped_keys", Shape.List(Shape.Object(
-            new Field("key", Shape.Bytes, "the key"),
-            new Field("reason", Shape.Text, "human-readable reason"))),
-            "the first 1,000 of them"),
-    ];
+    private static readonly Fields<SkippedKey> s_skipped = new Fields<SkippedKey>()
+        .Add("key", Shape.Bytes, skipped => skipped.Key, "the key")
+        .Add("reason", Shape.Text, skipped => skipped.Reason, "human-readable reason");
+
+    public static readonly Fields<PlanDocument> Fields = new Fields<PlanDocument>()
+        .Add("plan", Shape.Flag, plan => plan.IsPlan, "whether this was a dry run")
+        .Add("added", Shape.Count, plan => plan.Counts.Added, "wanted records that the cluster lacked")
+        .Add("replaced", Shape.Count, plan => plan.Counts.Replaced, "records that had another value or expiry time")
+        .Add("deleted", Shape.Count, plan => plan.Counts.Deleted, "records that were not wanted")
+        .Add("kept", Shape.Count, plan => plan.Counts.Kept,
+            "records that stay: equal ones, those with a lease, and those that the options protect")
+        .Add("changes", s_change.List, plan => plan.Changes,
+            "the changes in key order; a restore lists them only in a dry run")
+        .Add("skipped", Shape.Count, plan => plan.Counts.Skipped,
+            "keys that are left as they are, although they lack their wanted state; the exit status is then 10")
+        .Add("skipped_keys", s_skipped.List, plan => plan.Skipped, "the first 1,000 of them");
+
+    public IReadOnlyList<SkippedKey> Skipped { get; init; } = [];
 
     public string ChangesText => string.Concat(Changes.Select(change =>
         $"{change.Line}\n{ValueDiff.Indented(change.Diff)}"));
@@ -41,18 +46,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
 
     public string Text() => ChangesText + CountsText;
 
-    public DocumentWriter Json() => AppendTo(new DocumentWriter(Schema, ok: true));
+    public DocumentWriter Json() => Fields.Json(Schema, this);
 
-    public DocumentWriter AppendTo(DocumentWriter document) => document
-        .Flag("plan", IsPlan)
-        .Wide("added", (ulong)Counts.Added)
-        .Wide("replaced", (ulong)Counts.Replaced)
-        .Wide("deleted", (ulong)Counts.Deleted)
-        .Wide("kept", (ulong)Counts.Kept)
-        .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span)
-            .Text("diff", change.Diff).Moment("changed_at", change.ChangedMs))
-        .Wide("skipped", (ulong)Counts.Skipped)
-        .List("skipped_keys", Skipped, (item, skipped) => item.Bytes("key", skipped.Key.Span).Text("reason", skipped.Reason));
-
-    public static string JsonSchema() => Shape.Document(Schema, ok: true, "The changes of a sync, an edit or a rollback, or the dry run of an import.", Fields);
+    public static string JsonSchema() => Fields.JsonSchema(
+        Schema, "The changes of a sync, an edit or a rollback, or the dry run of an import.");
 }

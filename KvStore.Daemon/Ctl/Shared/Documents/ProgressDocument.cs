@@ -19,9 +19,9 @@ internal static class ProgressDocument
         Schema, ok: true, "The progress of a long-running command; printed once a second.",
         [
             new("doing", Shape.Text, "current phase: saving, verifying, restoring, comparing, exporting or importing"),
-            new("done", Shape.Number.OrNull(), "fraction done, 0 to 1; null if the total is unknown"),
+            new("done", Shape.Fraction(digits: 4).OrNull(), "fraction done, 0 to 1; null if the total is unknown"),
             new("bytes", Shape.Wide, "bytes read or written"),
-            new("bytes_per_second", Shape.Number, "throughput over the last ten seconds"),
-            new("seconds_left", Shape.Number.OrNull(), "estimated time remaining; null if unknown"),
+            new("bytes_per_second", Shape.Fraction(digits: 0), "throughput over the last ten seconds"),
+            new("seconds_left", Shape.Fraction(digits: 1).OrNull(), "estimated time remaining; null if unknown"),
         ]);
 }

@@ -8,16 +8,28 @@ internal static class TokenDocument
 {
     public const string Schema = "kvd.token/1";
 
+    private static readonly Fields<ReadOnlyMemory<byte>> s_prefix = new Fields<ReadOnlyMemory<byte>>()
+        .Add("prefix", Shape.Bytes, prefix => prefix, "a key prefix");
+
+    private static readonly Fields<(AccessToken Token, TokenUse? Use, string? Line)> s_fields =
+        new Fields<(AccessToken Token, TokenUse? Use, string? Line)>()
+        .Add("name", Shape.Text, row => row.Token.Name, "token name")
+        .Add("role", Shape.Word<AccessRole>(TokenText.WordOf), row => row.Token.Role,
+            "its role; write and backup include read")
+        .Add("prefixes", s_prefix.List, row => row.Token.Prefixes,
+            "the prefixes that the token is restricted to; empty: all keys")
+        .Add("expires_at", Shape.OptionalMoment, row => row.Token.EndsMs, "when it expires; null: never")
+        .Add("connections", Shape.Integer.OrNull(), row => row.Use?.Connections,
+            "number of connections that use it; null if they were not counted")
+        .Add("outdated_connections", Shape.Integer.OrNull(), row => row.Use?.Outdated,
+            "those of them that use a secret or key that is being rotated out; null if they were not counted")
+        .Add("connect", Shape.Text.OrNull(), row => row.Line,
+            "the kvd:// connection string, with the secret; set only when it is issued");
+
     /// <param name="use">Null if the connections were not counted.</param>
     /// <param name="line">The connection string, or null if it was issued earlier.</param>
-    public static DocumentWriter Json(AccessToken token, TokenUse? use, string? line) => new DocumentWriter(Schema, ok: true)
-        .Text("name", token.Name)
-        .Text("role", TokenText.WordOf(token.Role))
-        .List("prefixes", token.Prefixes, (item, prefix) => item.Bytes("prefix", prefix.Span))
-        .Moment("expires_at", token.EndsMs == 0 ? null : (long)token.EndsMs)
-        .Number("connections", use?.Connections)
-        .Number("outdated_connections", use?.Outdated)
-        .Text("connect", line);
+    public static DocumentWriter Json(AccessToken token, TokenUse? use, string? line) =>
+        s_fields.Json(Schema, (token, use, line));
 
     /// <param name="isComplete">Whether all nodes have reported their connections.</param>
     public static string Text(AccessToken token, TokenUse use, bool isComplete)
@@ -34,20 +46,7 @@ internal static class TokenDocument
     public static string KeysOf(AccessToken token) =>
         token.Prefixes.Count == 0 ? "" : $" {string.Join(", ", token.Prefixes.Select(prefix => KeyText.Display(prefix.ToArray())))}";
 
-    public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A client access token.",
-        [
-            new("name", Shape.Text, "token name"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; write and backup include read"),
-            new(
-                "prefixes", Shape.List(Shape.Object(new Field("prefix", Shape.Bytes, "a key prefix"))),
-                "the prefixes that the token is restricted to; empty: all keys"),
-            new("expires_at", Shape.Moment.OrNull(), "when it expires; null: never"),
-            new("connections", Shape.Integer.OrNull(), "number of connections that use it; null if they were not counted"),
-            new(
-                "outdated_connections", Shape.Integer.OrNull(),
-                "those of them that use a secret or key that is being rotated out; null if they were not counted"),
-            new("connect", Shape.Text.OrNull(), "the kvd:// connection string, with the secret; set only when it is issued"),
-        ],
+    public static string JsonSchema() => s_fields.JsonSchema(
+        Schema, "A client access token.",
         new Field("changed", Shape.Flag, "only from 'token create': false if --if-absent found the token as asked"));
 }
