@@ -1,5 +1,4 @@
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;

@@ -5,7 +5,6 @@ using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Etcd.Concurrency;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Etcd.Watching;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Etcd;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
-using KvStore.Core.Raft;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Membership.Legacy;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using KvStore.Core.Node.DataDirectory;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Peers;

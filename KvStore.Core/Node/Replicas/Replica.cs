@@ -1,4 +1,3 @@
-using System.Buffers;
 using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Log;

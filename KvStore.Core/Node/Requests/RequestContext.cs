@@ -35,10 +35,9 @@ public readonly struct RequestContext
 
     public void Reply(FrameType type, Action<IBufferWriter<byte>> encode)
     {
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         encode(body);
         Reply(type, body.Written);
-        SpareBuffers.Return(body);
     }
 
     public void Reply(ErrorReply error) => Sink.Reply(Id, error);

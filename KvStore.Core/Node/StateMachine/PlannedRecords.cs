@@ -1,6 +1,5 @@
 using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
-using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;

@@ -12,10 +12,18 @@ internal static class SpareBuffers
     /// <summary>Returns an empty buffer. The caller must <see cref="Return"/> it.</summary>
     public static ByteBuffer Rent() => t_spare is { } spare && spare.TryPop(out var buffer) ? buffer : new ByteBuffer();
 
+    /// <summary>Rents an empty buffer until the end of the caller's `using` scope.</summary>
+    public static Rental Rent(out ByteBuffer buffer) => new(buffer = Rent());
+
     public static void Return(ByteBuffer buffer)
     {
         buffer.Clear();
         var spare = t_spare ??= new Stack<ByteBuffer>(MaxSpare);
         if (spare.Count < MaxSpare) spare.Push(buffer);
+    }
+
+    public readonly ref struct Rental(ByteBuffer buffer)
+    {
+        public void Dispose() => Return(buffer);
     }
 }

@@ -11,7 +11,7 @@ internal sealed class SnapshotExportCommand : CtlCommand
 {
     private readonly SnapshotSource _source;
     private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
     public SnapshotExportCommand() : base("export", "print a snapshot's records as JSON lines", "kvctl snapshot export before-upgrade.snapshot user/")
     {
@@ -26,7 +26,7 @@ internal sealed class SnapshotExportCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
 
         // With --json, the progress would stand between the records.
         using var snapshot = await _source.OpenAsync(parse, context.WithoutResults());

@@ -20,12 +20,12 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly Option<bool> _overwrite =
         Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
     private readonly PlanOptions _plan = new();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.Yes, _keyBase64]) Options.Add(option);
+        AddOptions(_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.Yes, _keyBase64);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
@@ -114,7 +114,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
                 : null;
         if (!parse.GetValue(_merge) && !parse.GetValue(_overwrite))
             throw new UsageException($"{option.Name} needs --merge, which adds missing keys, or --overwrite, which also replaces and deletes records");
-        var prefix = ValueSource.Text(word, parse.GetValue(_keyBase64));
+        var prefix = _keyBase64.Prefix(parse, word);
         if (prefix.Length > 0) return prefix;
         throw new UsageException($"{option.Name} is empty{(option == _key ? "" : ", which would cover all keys")}: give at least one byte");
     }

@@ -28,7 +28,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
     {
         Arguments.Add(_path);
-        foreach (var option in (Option[])[_keep, _incremental, _strict, _noPause]) Options.Add(option);
+        AddOptions(_keep, _incremental, _strict, _noPause);
         Exclusive(_strict, _noPause);
         Exclusive(_keep, _incremental);
     }

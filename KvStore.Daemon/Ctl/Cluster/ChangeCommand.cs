@@ -17,8 +17,7 @@ internal abstract class ChangeCommand : CtlCommand
 
     protected ChangeCommand(string name, string description, string example) : base(name, description, example)
     {
-        Options.Add(_plan);
-        Options.Add(_detach);
+        AddOptions(_plan, _detach);
         Exclusive(_plan, _detach);
     }
 

@@ -30,7 +30,7 @@ internal sealed class ClusterInitCommand : CtlCommand
 
     public ClusterInitCommand() : base("init", "bootstrap a new cluster and print an invitation", "sudo kvctl cluster init")
     {
-        foreach (Option option in (Option[])[_size, _partitions, _address, _secured, _ifAbsent]) Options.Add(option);
+        AddOptions(_size, _partitions, _address, _secured, _ifAbsent);
         _legacy = new InitWithNodes(this, _size, _address, _secured);
     }
 

@@ -27,8 +27,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
     public ClusterJoinCommand() : base("join", "join the local node to a cluster", "sudo kvctl cluster join")
     {
         Arguments.Add(_invitation);
-        Options.Add(_address);
-        Options.Add(_detach);
+        AddOptions(_address, _detach);
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;

@@ -17,7 +17,7 @@ internal sealed class ClusterRebalanceCommand : ChangeCommand
 
     public ClusterRebalanceCommand() : base("rebalance", "redistribute replicas across the nodes", "kvctl cluster rebalance --weight n4=2")
     {
-        foreach (var option in (Option[])[_weights, _zones, _prefer, _noPrefer, _regroup]) Options.Add(option);
+        AddOptions(_weights, _zones, _prefer, _noPrefer, _regroup);
         Exclusive(_prefer, _noPrefer);
     }
 

@@ -26,7 +26,7 @@ internal sealed class ClusterRecoverCommand : CtlCommand
     public ClusterRecoverCommand()
         : base("recover", "force recovery after a permanent loss of quorum", "sudo kvctl cluster recover --lost host2 --lost host3 --plan")
     {
-        foreach (Option option in (Option[])[_lost, _plan, _yes]) Options.Add(option);
+        AddOptions(_lost, _plan, _yes);
         Exclusive(_plan, _yes);
     }
 

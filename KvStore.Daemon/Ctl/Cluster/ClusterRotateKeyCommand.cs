@@ -17,7 +17,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
 
     public ClusterRotateKeyCommand() : base("rotate-key", "rotate the cluster's TLS key", "sudo kvctl cluster rotate-key")
     {
-        foreach (Option option in (Option[])[_finish, _force]) Options.Add(option);
+        AddOptions(_finish, _force);
     }
 
     public override string Details =>

@@ -21,8 +21,7 @@ internal sealed class ClusterStatusCommand : CtlCommand
 
     public ClusterStatusCommand() : base("status", "show the health of the cluster and its nodes", "kvctl cluster status --watch")
     {
-        Options.Add(_watch);
-        Options.Add(_wait);
+        AddOptions(_watch, _wait);
         Exclusive(_watch, _wait);
     }
 

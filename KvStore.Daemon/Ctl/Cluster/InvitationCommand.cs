@@ -17,8 +17,7 @@ internal abstract class InvitationCommand : CtlCommand
 
     protected InvitationCommand(string name, string description, string example) : base(name, description, example)
     {
-        Options.Add(_plan);
-        Options.Add(_zone);
+        AddOptions(_plan, _zone);
     }
 
     /// <summary>A dry run may go to any node.</summary>

@@ -16,7 +16,7 @@ internal sealed class AddCommand : CtlCommand
     private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live, if the key does not exist yet");
     private readonly Option<long?> _min = Bound("--min", "change nothing if the sum would be below N");
     private readonly Option<long?> _max = Bound("--max", "change nothing if the sum would be above N");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public AddCommand() : base("add", "add to a counter atomically, and print the sum", "kvctl add visits 5")
     {
@@ -41,7 +41,7 @@ internal sealed class AddCommand : CtlCommand
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         context = _mode.OutputOf(parse, context);
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         var word = parse.GetValue(_amount) ?? "1";
         var amount = Amounts.Parse(word) ?? throw new UsageException($"N: '{word}' is not {Amounts.Expected}");
         var (min, max) = (parse.GetValue(_min), parse.GetValue(_max));

@@ -23,8 +23,7 @@ internal sealed class BatchCommand : CtlCommand
     public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition, _mode.Quiet])
-            Options.Add(option);
+        AddOptions(_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition, _mode.Quiet);
         Exclusive(_mode.IfHeld, _perPartition);
         Exclusive(_mode.Quiet, _printOld);
         Exclusive(_mode.Strong, _mode.Fast);

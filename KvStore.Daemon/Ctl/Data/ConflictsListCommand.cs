@@ -12,12 +12,11 @@ namespace KvStore.Daemon.Ctl.Data;
 internal sealed class ConflictsListCommand : CtlCommand
 {
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "list only the conflicts of this key");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list")
     {
-        Options.Add(_key);
-        Options.Add(_keyBase64);
+        AddOptions(_key, _keyBase64);
     }
 
     public override string Details =>
@@ -26,7 +25,7 @@ internal sealed class ConflictsListCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = parse.GetValue(_key) is { } word ? ValueSource.Key(word, parse.GetValue(_keyBase64)) : null;
+        var key = parse.GetValue(_key) is { } word ? _keyBase64.Key(parse, word) : null;
         try
         {
             await using var client = await context.ConnectToAllAsync();

@@ -14,13 +14,13 @@ internal sealed class DeleteCommand : CtlCommand
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
     private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal if PREFIX ends within a name");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY and PREFIX are base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY and PREFIX are");
 
     public DeleteCommand() : base("delete", "delete keys; a missing key is not an error", "kvctl delete user/42 user/43")
     {
         Arguments.Add(_keys);
         Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
-        foreach (var option in (Option[])[_prefix, _yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]) Options.Add(option);
+        AddOptions([_prefix, _yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
         foreach (var option in forKeys) Exclusive(_prefix, option);
@@ -33,12 +33,12 @@ internal sealed class DeleteCommand : CtlCommand
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         context = _mode.OutputOf(parse, context);
-        var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => _keyBase64.Key(parse, key));
         if (parse.GetValue(_prefix) is { } prefix)
         {
             if (keys.Length > 0) throw new UsageException("KEY and --prefix cannot be used together");
             if (context.Settings.Trace) throw new UsageException("--trace and --prefix cannot be used together");
-            var bytes = ValueSource.Text(prefix, parse.GetValue(_keyBase64));
+            var bytes = _keyBase64.Prefix(parse, prefix);
             if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
             var mode = _mode.Mode(parse, context.Settings.Write, conditional: false);
             return PrefixDeletion.RunAsync(bytes, mode, asks: !parse.GetValue(_yes), context.ToTheEnd());

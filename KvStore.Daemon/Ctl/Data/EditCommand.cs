@@ -27,8 +27,7 @@ internal sealed class EditCommand : CtlCommand
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
     {
         Arguments.Add(_key);
-        Options.Add(_force);
-        Options.Add(_plan.Diff);
+        AddOptions(_force, _plan.Diff);
     }
 
     private static ReadOnlySpan<byte> Blanks => " \t\r\n"u8;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text;
-using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
@@ -22,7 +21,7 @@ internal sealed class ExportCommand : CtlCommand
     private const uint PageBytes = 4 << 20;
 
     private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "export only keys with this prefix");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool> _local =
         Parameters.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
 
@@ -37,10 +36,7 @@ internal sealed class ExportCommand : CtlCommand
         Arguments.Add(_prefix);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add("kvd", "env");
-        Options.Add(_format);
-        Options.Add(_mapNames);
-        Options.Add(_keyBase64);
-        Options.Add(_local);
+        AddOptions(_format, _mapNames, _keyBase64, _local);
     }
 
     public override string Details => "Records with a lease, such as locks and registrations, are left out, because an import would make them permanent.";
@@ -52,7 +48,7 @@ internal sealed class ExportCommand : CtlCommand
         var isEnv = parse.GetValue(_format) == "env";
         if (isEnv && context.Settings.Json) throw new UsageException("--format env and --json cannot be used together");
         if (!isEnv && parse.GetValue(_mapNames)) throw new UsageException("--map-names needs --format env");
-        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
         await using var client = await context.ConnectToAllAsync();

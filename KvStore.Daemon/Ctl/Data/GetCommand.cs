@@ -24,7 +24,7 @@ internal sealed class GetCommand : CtlCommand
         Parameters.Literal("--default", "VALUE", "print this for a key that does not exist, and succeed; a failed read still fails");
     private readonly Option<bool> _raw =
         Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(
         "--at-least", "REVISION", "read your write: return data no older than this revision",
@@ -43,7 +43,7 @@ internal sealed class GetCommand : CtlCommand
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
         Arguments.Add(_keys);
-        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _at, _default, _raw, _keyBase64]) Options.Add(option);
+        AddOptions([.. _mode.All, _atLeast, _at, _default, _raw, _keyBase64]);
         Exclusive(_mode.All);
         foreach (Option other in (Option[])[_mode.Local, _mode.Nearest, _atLeast]) Exclusive(_at, other);
     }
@@ -52,7 +52,7 @@ internal sealed class GetCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var keys = Array.ConvertAll(parse.GetRequiredValue(_keys), key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        var keys = Array.ConvertAll(parse.GetRequiredValue(_keys), key => _keyBase64.Key(parse, key));
         var atLeast = parse.GetValue(_atLeast);
         if (atLeast is not null && keys.Length > 1) throw new UsageException("--at-least works with one key only, because a revision belongs to one partition");
         var fallback = parse.GetValue(_default) is { } word ? RawArguments.ToBytes(word) : null;

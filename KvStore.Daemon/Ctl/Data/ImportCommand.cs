@@ -46,8 +46,7 @@ internal sealed class ImportCommand : CtlCommand
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff])
-            Options.Add(option);
+        AddOptions(_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_plan.Plan, _offset);
     }

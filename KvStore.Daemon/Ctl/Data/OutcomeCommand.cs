@@ -15,13 +15,12 @@ internal sealed class OutcomeCommand : CtlCommand
     private readonly Argument<IdempotencyId> _id =
         Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, WriteModeOptions.TryParseId);
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key of the write (required)");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public OutcomeCommand() : base("outcome", "check if a write was applied; abort it if not", "kvctl outcome 1795360600000:order-7 --key order/7")
     {
         Arguments.Add(_id);
-        Options.Add(_key);
-        Options.Add(_keyBase64);
+        AddOptions(_key, _keyBase64);
     }
 
     public override string Details =>
@@ -32,7 +31,7 @@ internal sealed class OutcomeCommand : CtlCommand
     {
         var id = parse.GetValue(_id);
         var word = parse.GetValue(_key) ?? throw new UsageException("--key is missing: it selects the partition that knows the write's outcome");
-        var key = ValueSource.Key(word, parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, word);
         try
         {
             await using var client = await context.ConnectAsync(id);

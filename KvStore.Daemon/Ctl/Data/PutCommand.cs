@@ -19,7 +19,7 @@ internal sealed class PutCommand : CtlCommand
     private readonly WriteModeOptions _mode = new();
     private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live: the key expires after this duration");
     private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "write only if the key does not exist; implies --strong");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
     private readonly Option<bool> _valueBase64 =
         Parameters.Flag("--value-base64", "the value is base64-encoded, also if it is read from a file or standard input");
 
@@ -51,7 +51,7 @@ internal sealed class PutCommand : CtlCommand
         {
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         var held = _mode.Held(parse, context, [key]);
         var value = await ValueAsync(parse, context);
         if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held).RunAsync([key], value);

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
@@ -21,7 +20,7 @@ internal sealed class ScanCommand : CtlCommand
     private readonly Option<bool> _null = Parameters.Flag("--null", "print only keys, NUL-terminated, for xargs -0");
     private readonly Option<bool> _count = Parameters.Flag("--count", "print only the number of records");
     private readonly ReadModeOptions _mode = new();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX, --start and --end are base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX, --start and --end are");
 
     private readonly Option<ReadOnlyMemory<byte>?> _cursor = Parameters.Word<ReadOnlyMemory<byte>?>(
         "--cursor", "C", "continue a scan that stopped at its --limit; repeat its other options",
@@ -38,8 +37,7 @@ internal sealed class ScanCommand : CtlCommand
     {
         Arguments.Add(_prefix);
         _null.Aliases.Add("-0");
-        foreach (Option option in (Option[])[_start, _end, _limit, _keysOnly, _null, _count, .. _mode.All, _cursor, _keyBase64])
-            Options.Add(option);
+        AddOptions([_start, _end, _limit, _keysOnly, _null, _count, .. _mode.All, _cursor, _keyBase64]);
         Exclusive(_mode.All);
         Exclusive(_null, _count);
     }
@@ -141,5 +139,5 @@ internal sealed class ScanCommand : CtlCommand
     }
 
     private byte[] Bound(string? word, ParseResult parse) =>
-        word is null ? [] : ValueSource.Text(word, parse.GetValue(_keyBase64));
+        _keyBase64.Prefix(parse, word);
 }

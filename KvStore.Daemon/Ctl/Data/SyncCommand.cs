@@ -31,7 +31,7 @@ internal sealed class SyncCommand : CtlCommand
         Arguments.Add(_source);
         Arguments.Add(_prefix);
         _format.CompletionSources.Add("env", "dotenv");
-        foreach (var option in (Option[])[_prune, _exclude, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes]) Options.Add(option);
+        AddOptions(_prune, _exclude, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes);
     }
 
     public override string Details =>

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Ctl.Framework;

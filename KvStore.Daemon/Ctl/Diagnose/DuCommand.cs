@@ -13,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 internal sealed class DuCommand : CtlCommand
 {
     private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "count only the keys with this prefix");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
     private readonly Option<string> _separator = Parameters.Word<string>(
         "--separator", "TEXT", "what ends the name of a folder, such as : (default: /)",
@@ -27,9 +27,7 @@ internal sealed class DuCommand : CtlCommand
     public DuCommand() : base("du", "show the largest folders and keys", "kvctl du shop/")
     {
         Arguments.Add(_prefix);
-        Options.Add(_limit);
-        Options.Add(_separator);
-        Options.Add(_keyBase64);
+        AddOptions(_limit, _separator, _keyBase64);
     }
 
     public override string Details =>
@@ -39,7 +37,7 @@ internal sealed class DuCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         await using var client = await context.ConnectToAllAsync();
         var topology = client.KnownTopology!;
         var survey = await SizeSurvey.RunAsync(

@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 internal sealed class ExplainCommand : CtlCommand
 {
     private readonly Argument<string> _key = Parameters.Operand("KEY", "the key; it need not exist");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public ExplainCommand() : base("explain", "show a key's partition and its replicas' state", "kvctl explain user/42")
     {
@@ -20,7 +20,7 @@ internal sealed class ExplainCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         try
         {
             await using var client = await context.ConnectAsync();

@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Queries;
 using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -15,19 +16,18 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 internal sealed class GcWhyCommand : CtlCommand
 {
     private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "check only the partition of this key");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
     private readonly Option<long?> _partition = Parameters.Number("--partition", "N", "check only this partition", 0, ushort.MaxValue);
 
     public GcWhyCommand() : base("why", "show what blocks garbage collection of tombstones", "kvctl gc why")
     {
         Arguments.Add(_key);
-        Options.Add(_keyBase64);
-        Options.Add(_partition);
+        AddOptions(_keyBase64, _partition);
     }
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = parse.GetValue(_key) is { } word ? ValueSource.Key(word, parse.GetValue(_keyBase64)) : null;
+        var key = parse.GetValue(_key) is { } word ? _keyBase64.Key(parse, word) : null;
         var partition = parse.GetValue(_partition);
         if (key is not null && partition is not null) throw new UsageException("name a key or a partition, not both");
         try
@@ -39,7 +39,8 @@ internal sealed class GcWhyCommand : CtlCommand
             ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
                 : partition is { } one ? [(ushort)one]
                 : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];
-            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, context.Interrupted)));
+            var answers = await EachNode.AskAsync(
+                topology, address => client.Admin.GcHorizonsAsync(address, cancellation: context.Interrupted));
             var report = GcReport.Of(partitions, answers.OfType<FloorsReply>());
             var (names, nowMs) = (new NodeNames(topology), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             context.Print(GcDocument.Json(report, names, nowMs), GcDocument.Text(report, names, nowMs));
@@ -48,19 +49,6 @@ internal sealed class GcWhyCommand : CtlCommand
         catch (KvException e)
         {
             return context.Fail(CtlError.Of(e), key);
-        }
-    }
-
-    /// <summary>Null if the node does not answer.</summary>
-    private static async Task<FloorsReply?> AskAsync(KvClient client, string address, CancellationToken interrupted)
-    {
-        try
-        {
-            return await client.Admin.GcHorizonsAsync(address, cancellation: interrupted);
-        }
-        catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
-        {
-            return null;
         }
     }
 }

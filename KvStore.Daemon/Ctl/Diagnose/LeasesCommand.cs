@@ -15,7 +15,7 @@ internal sealed class LeasesCommand : CtlCommand
     private const int RevocationsAtOnce = 128;
 
     private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "list only leases whose name has this prefix");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
     private readonly Option<string?> _owner = Parameters.Text("--owner", "TOKEN", "only the leases that this token has granted");
     private readonly Option<bool> _revoke = Parameters.Flag("--revoke", "revoke these leases, which deletes their keys; needs PREFIX or --owner");
@@ -24,7 +24,7 @@ internal sealed class LeasesCommand : CtlCommand
     public LeasesCommand() : base("leases", "list leases, and who holds each lock", "kvctl leases jobs/")
     {
         Arguments.Add(_prefix);
-        foreach (var option in (Option[])[_owner, _revoke, _force, _keyBase64]) Options.Add(option);
+        AddOptions(_owner, _revoke, _force, _keyBase64);
     }
 
     public override string Details =>
@@ -33,7 +33,7 @@ internal sealed class LeasesCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         var owner = parse.GetValue(_owner);
         var revokes = parse.GetValue(_revoke);
         if (owner is not null && AccessToken.FaultOfName(owner) is { } fault) throw new UsageException($"--owner: {fault}");

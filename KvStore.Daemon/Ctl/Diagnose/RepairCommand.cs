@@ -46,7 +46,8 @@ internal sealed class RepairCommand : CtlCommand
             int[] partitions = [.. Enumerable.Range(0, topology.PartitionCount).Where(partition => node == 0 || topology.ReplicasOf(partition).Contains(node))];
             var request = new RepairRequest((ulong)(Stopwatch.GetElapsedTime(start) + slack).TotalMilliseconds, node);
             slack = s_slack;
-            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, request, context.Interrupted)));
+            var answers = await EachNode.AskAsync(
+                topology, address => client.Admin.RepairAsync(address, request, s_interval, context.Interrupted));
 
             // A node that restarts loses its events, so they are collected here.
             var (names, elapsed) = (new NodeNames(topology), Stopwatch.GetElapsedTime(start));
@@ -74,19 +75,6 @@ internal sealed class RepairCommand : CtlCommand
         else if (context.Streams.ErrorIsTerminal)
         {
             context.Streams.Error.Write(Progress.ClearLine + (progress.IsDone ? "" : RepairDocument.Line(progress)));
-        }
-    }
-
-    /// <summary>Null if the node does not answer soon. Others may lead its partitions by then.</summary>
-    private static async Task<RepairReply?> AskAsync(KvClient client, string address, RepairRequest request, CancellationToken interrupted)
-    {
-        try
-        {
-            return await client.Admin.RepairAsync(address, request, s_interval, interrupted);
-        }
-        catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
-        {
-            return null;
         }
     }
 }

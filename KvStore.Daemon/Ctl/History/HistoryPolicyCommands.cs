@@ -26,9 +26,7 @@ internal sealed class HistoryEnableCommand : OrderCommand
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
         Arguments.Add(_prefix);
-        Options.Add(_keep);
-        Options.Add(_for);
-        Options.Add(_yes);
+        AddOptions(_keep, _for, _yes);
     }
 
     public override string Details => "It returns when every later change is recorded. Repeat it to change a limit; the other one stays.";

@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Ctl.History;
 internal sealed class HistoryPurgeCommand : OrderCommand
 {
     private readonly Argument<string> _key = Parameters.Name("KEY", "key whose past values must go");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public HistoryPurgeCommand() : base("purge", "delete the past values of a key", "kvctl history purge '{shop}/env/PASSWORD'")
     {
@@ -24,7 +24,7 @@ internal sealed class HistoryPurgeCommand : OrderCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         await using var client = await context.ConnectAsync();
         var reader = await client.HistoryReaderAsync(context.Interrupted);
         var changes = (await FolderHint.ReadKeyAsync(reader, key, sinceMs: 0, command: null)).Changes;

@@ -19,12 +19,12 @@ internal sealed class HistoryShowCommand : CtlCommand
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "list the changes of all keys with this prefix");
     private readonly Option<string?> _since = Parameters.Text("--since", "TIME", "only changes after this time or age, such as 14:30 or 1h");
     private readonly Option<bool> _diff = Parameters.Flag("--diff", "show the changed lines of each value");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public HistoryShowCommand() : base("show", "list who changed a key, when, and to what", "kvctl history show --prefix '{shop}/' --since 1h --diff")
     {
         Arguments.Add(_key);
-        foreach (var option in (Option[])[_prefix, _since, _diff, _keyBase64]) Options.Add(option);
+        AddOptions(_prefix, _since, _diff, _keyBase64);
     }
 
     public override string Details => "The table is newest first. With --json, the changes come key by key, each key's newest first.";
@@ -34,7 +34,7 @@ internal sealed class HistoryShowCommand : CtlCommand
         var (key, prefix, since) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_since));
         if (key is null && prefix is null) throw new UsageException("give either KEY or --prefix");
         if (key is not null && prefix is not null) throw new UsageException("give either KEY or --prefix, not both");
-        var name = key is null ? ValueSource.Text(prefix!, parse.GetValue(_keyBase64)) : ValueSource.Key(key, parse.GetValue(_keyBase64));
+        var name = key is null ? _keyBase64.Prefix(parse, prefix) : _keyBase64.Key(parse, key);
         if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
         if (since is not null) HistoryPoint.Check(_since.Name, since, takesRevision: false, context);
 

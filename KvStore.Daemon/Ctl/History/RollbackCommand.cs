@@ -20,13 +20,13 @@ internal sealed class RollbackCommand : CtlCommand
         Parameters.Flag("--skip-incomplete", "with --prefix: leave the keys whose history does not reach back as they are, and exit with 10 then");
     private readonly Option<bool> _recorded =
         Parameters.Flag("--recorded-times", "go by the times that 'history show' lists, although the clocks have jumped or differ");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
     private readonly PlanOptions _plan = new();
 
     public RollbackCommand() : base("rollback", "undo changes of keys that have a history", "kvctl rollback --prefix '{shop}/' --to 10m --plan")
     {
         Arguments.Add(_key);
-        foreach (var option in (Option[])[_prefix, _to, _plan.Plan, _plan.Diff, _skip, _recorded, _plan.Yes, _keyBase64]) Options.Add(option);
+        AddOptions(_prefix, _to, _plan.Plan, _plan.Diff, _skip, _recorded, _plan.Yes, _keyBase64);
     }
 
     public override string Details =>
@@ -42,7 +42,7 @@ internal sealed class RollbackCommand : CtlCommand
         if (prefix is not null && to is null) throw new UsageException("--prefix needs --to; 'kvctl history show --prefix PREFIX' lists the times");
         if (prefix is null && parse.GetValue(_skip)) throw new UsageException($"{_skip.Name} needs --prefix");
         if (prefix == "") throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
-        var name = ValueSource.Key(key ?? prefix!, parse.GetValue(_keyBase64));
+        var name = _keyBase64.Key(parse, key ?? prefix!);
         if (to is not null) HistoryPoint.Check(_to.Name, to, takesRevision: key is not null, context);
         if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
         if (to is null && parse.GetValue(_recorded)) throw new UsageException($"{_recorded.Name} needs --to");

@@ -18,13 +18,13 @@ internal sealed class LockCommand : CtlCommand
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
     private readonly Option<string?> _value = Parameters.Literal("--value", "TEXT", "the value of the lock, which names its holder (default: host and pid)");
     private readonly Option<bool> _evict = Parameters.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public LockCommand()
         : base("lock", "run a command while holding a lock", "kvctl lock {billing}/lock -- /usr/bin/billing\nkvctl lock {billing}/lock --evict")
     {
         Arguments.Add(_key);
-        foreach (Option option in (Option[])[_ttl, _wait, _value, _evict, _keyBase64]) Options.Add(option);
+        AddOptions(_ttl, _wait, _value, _evict, _keyBase64);
         foreach (Option option in (Option[])[_ttl, _wait, _value]) Exclusive(_evict, option);
     }
 
@@ -40,7 +40,7 @@ internal sealed class LockCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         if (parse.GetValue(_evict))
             return context.Settings.Child is null ? await EvictAsync(key, context) : throw new UsageException("--evict runs no command: leave out -- CMD");
         var command = context.Settings.Child ?? throw new UsageException("'lock' needs -- CMD: the command to run while the lock is held");

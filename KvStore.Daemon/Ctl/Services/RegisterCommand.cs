@@ -12,13 +12,13 @@ internal sealed class RegisterCommand : CtlCommand
 {
     private readonly Argument<string[]> _pairs = Parameters.Operands("KEY VALUE", "the records; each value is taken literally");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the records outlive");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "each KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("each KEY is");
     private readonly Option<bool> _valueBase64 = Parameters.Flag("--value-base64", "each VALUE is base64-encoded");
 
     public RegisterCommand() : base("register", "keep records while a command runs", "kvctl register web/host1 10.0.0.7:8080 -- /usr/bin/web")
     {
         Arguments.Add(_pairs);
-        foreach (Option option in (Option[])[_ttl, _keyBase64, _valueBase64]) Options.Add(option);
+        AddOptions(_ttl, _keyBase64, _valueBase64);
     }
 
     public override string ChildUsage => ChildCommand.Usage;
@@ -49,6 +49,6 @@ internal sealed class RegisterCommand : CtlCommand
         if (words.Chunk(2).CountBy(pair => pair[0]).FirstOrDefault(key => key.Value > 1).Key is { } twice)
             throw new UsageException($"'{twice}' is listed twice");
         return [.. words.Chunk(2).Select(pair => new WriteOperation(
-            WriteKind.Put, ValueSource.Key(pair[0], parse.GetValue(_keyBase64)), ValueSource.Literal(pair[1], parse.GetValue(_valueBase64))))];
+            WriteKind.Put, _keyBase64.Key(parse, pair[0]), ValueSource.Literal(pair[1], parse.GetValue(_valueBase64))))];
     }
 }

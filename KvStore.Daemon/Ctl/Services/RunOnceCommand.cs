@@ -18,12 +18,12 @@ internal sealed class RunOnceCommand : CtlCommand
         Parameters.Duration("--every", "required: a success of this run counts for this long after it got the lock; choose less than the timer's period");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public RunOnceCommand() : base("run-once", "run a job on one of several hosts", "kvctl run-once jobs/backup --every 20h -- /usr/local/bin/backup")
     {
         Arguments.Add(_key);
-        foreach (Option option in (Option[])[_every, _ttl, _wait, _keyBase64]) Options.Add(option);
+        AddOptions(_every, _ttl, _wait, _keyBase64);
     }
 
     public override string ChildUsage => ChildCommand.Usage;
@@ -38,7 +38,7 @@ internal sealed class RunOnceCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var key = _keyBase64.Key(parse, _key);
         var every = parse.GetValue(_every) ?? throw new UsageException("--every is missing: say how long a success counts, such as 20h for a daily job");
         var command = context.Settings.Child ?? throw new UsageException("'run-once' needs -- CMD: the job to run");
         await using var run = new LockRun(context, key, parse.GetValue(_ttl), parse.GetValue(_wait));

@@ -30,7 +30,7 @@ internal sealed class TokenCreateCommand : OrderCommand
         Arguments.Add(_name);
         _role.CompletionSources.Clear();
         _role.CompletionSources.Add([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]);
-        foreach (Option option in (Option[])[_role, _prefixes, _expires, _secretFile, _ifAbsent]) Options.Add(option);
+        AddOptions(_role, _prefixes, _expires, _secretFile, _ifAbsent);
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;

@@ -24,7 +24,7 @@ internal sealed class TokenDeriveCommand : CtlCommand
         "kvctl token derive shop --members a,b,c --cluster-secret key --secret-file key")
     {
         Arguments.Add(_name);
-        foreach (var option in (Option[])[_members, _clusterSecret, _secretFile]) Options.Add(option);
+        AddOptions(_members, _clusterSecret, _secretFile);
     }
 
     public override string Details => "The string works once 'sudo kvctl token create NAME --secret-file FILE' has run in the cluster.";

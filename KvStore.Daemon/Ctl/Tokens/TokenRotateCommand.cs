@@ -19,7 +19,7 @@ internal sealed class TokenRotateCommand : OrderCommand
     public TokenRotateCommand() : base("rotate", "issue a new secret for a token", "sudo kvctl token rotate shop")
     {
         Arguments.Add(_name);
-        foreach (Option option in (Option[])[_finish, _force]) Options.Add(option);
+        AddOptions(_finish, _force);
     }
 
     public override string Details => "Prints a new connection string. The old one stays valid until you repeat the command with --finish.";

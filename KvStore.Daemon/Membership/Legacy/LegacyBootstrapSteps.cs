@@ -1,4 +1,3 @@
-using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Membership.Lifecycle;

@@ -1,5 +1,3 @@
-using KvStore.Core.Raft;
-
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>The states of a <see cref="NodeLifecycle"/>. In the last four, the node is quarantined.</summary>

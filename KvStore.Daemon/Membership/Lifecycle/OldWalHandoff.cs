@@ -5,8 +5,6 @@ using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
-using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Client;

@@ -1,5 +1,4 @@
 using KvStore.Core.Node.Recovery;
-using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;

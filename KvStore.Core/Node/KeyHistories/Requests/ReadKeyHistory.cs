@@ -23,10 +23,9 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
     void IRequest<ReadKeyHistory>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (!coordinator.HasPartition<ReadKeyHistory>(_request.Partition, context)) return;
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _request.Encode(body);
         coordinator.Route(new RoutedRead(coordinator, context, body.Written, _request));
-        SpareBuffers.Return(body);
     }
 
     private sealed class RoutedRead(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, KeyHistoryRequest request)

@@ -163,7 +163,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, HistoryPolicy policy, RecordedChange change,
         KeyHistoryNote clock)
     {
-        var value = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var value);
         var writer = new WireWriter(value);
         RecordedChange.EncodeStored(ref writer, change);
         clock.EncodeClock(ref writer);
@@ -175,7 +175,6 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         head.Items.Add(new KeyHistoryItem(slot, change.TimeMs, bytes));
         Drop(store, entry, head, excess, reusesFirst: true);
         KeyHistoryState.Put(store, entry, head.KeyOf(slot), value.Written);
-        SpareBuffers.Return(value);
     }
 
     /// <summary>Without its head, nothing shows that a key has changed, so the policies must say it.</summary>

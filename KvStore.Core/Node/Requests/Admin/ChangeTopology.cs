@@ -21,9 +21,8 @@ public readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<Chang
 
     void IRequest<ChangeTopology>.Run(Coordinator coordinator, in RequestContext context)
     {
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _change.Encode(body);
         coordinator.Route(new RoutedChange(coordinator, context, _change, body.Written));
-        SpareBuffers.Return(body);
     }
 }

@@ -24,10 +24,9 @@ public readonly ref struct DeleteConflict(ConflictId id) : IRequest<DeleteConfli
     void IRequest<DeleteConflict>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (!coordinator.HasPartition<DeleteConflict>(_id.Partition, context)) return;
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _id.Encode(body);
         coordinator.Route(new RoutedEnd(coordinator, context, body.Written, _id));
-        SpareBuffers.Return(body);
     }
 
     private sealed class RoutedEnd(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, ConflictId id)

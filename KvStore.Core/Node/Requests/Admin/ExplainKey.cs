@@ -68,11 +68,10 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
         public void Ask()
         {
             Expect(_replicas.Length);
-            var body = SpareBuffers.Rent();
+            using var rental = SpareBuffers.Rent(out var body);
             new ExplainRequest(key).Encode(body);
             for (var i = 0; i < _replicas.Length; i++)
                 Coordinator.Route(new RequestToNode(Coordinator, ContextOf(i), FrameType.Explain, body.Written, nodes[i], isReplaceable: false));
-            SpareBuffers.Return(body);
         }
 
         protected override void Take(int position, in Answer answer) =>

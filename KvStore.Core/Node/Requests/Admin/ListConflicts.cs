@@ -22,10 +22,9 @@ public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflic
     void IRequest<ListConflicts>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (!coordinator.HasPartition<ListConflicts>(_from.Partition, context)) return;
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _from.Encode(body);
         coordinator.Route(new RoutedList(coordinator, context, body.Written, _from));
-        SpareBuffers.Return(body);
     }
 
     private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, ConflictId from)

@@ -22,10 +22,9 @@ public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeas
     void IRequest<ListLeases>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (!coordinator.HasPartition<ListLeases>(_request.Partition, context)) return;
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _request.Encode(body);
         coordinator.Route(new RoutedList(coordinator, context, body.Written, _request));
-        SpareBuffers.Return(body);
     }
 
     private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, LeasesRequest request)

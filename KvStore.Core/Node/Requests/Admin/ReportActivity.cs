@@ -36,15 +36,13 @@ internal readonly ref struct ReportActivity(ActivityFilter? filter) : IRequest<R
         {
             _answers = new ActivityReply?[_nodes.Length];
             Expect(_nodes.Length);
-            var body = SpareBuffers.Rent();
+            using var rental = SpareBuffers.Rent(out var body);
             filter.Encode(body);
             for (var i = 0; i < _nodes.Length; i++)
             {
                 var context = ContextOf(i) with { DeadlineNs = Math.Min(Context.DeadlineNs, ThisNode.NowNs + TimeoutNs) };
                 Coordinator.Route(new RequestToNode(Coordinator, context, FrameType.Activity, body.Written, _nodes[i], isReplaceable: true));
             }
-
-            SpareBuffers.Return(body);
         }
 
         protected override void Take(int position, in Answer answer) =>

@@ -116,9 +116,8 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
 
     private void Reply(ChangeReply reply)
     {
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         reply.Encode(buffer);
         End(new Answer(FrameType.ChangeTopologyReply, buffer.Written), KvError.None, Outcome.Applied);
-        SpareBuffers.Return(buffer);
     }
 }

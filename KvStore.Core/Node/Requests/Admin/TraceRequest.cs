@@ -69,15 +69,13 @@ public readonly ref struct TraceRequest(TimesRequest request) : IRequest<TraceRe
         {
             _answers = new (NodeTimes, long)[_nodes.Length];
             Expect(_nodes.Length);
-            var body = SpareBuffers.Rent();
+            using var rental = SpareBuffers.Rent(out var body);
             request.Encode(body);
             for (var i = 0; i < _nodes.Length; i++)
             {
                 var context = ContextOf(i) with { DeadlineNs = Math.Min(Context.DeadlineNs, _askedNs + TimeoutNs) };
                 Coordinator.Route(new RequestToNode(Coordinator, context, FrameType.Times, body.Written, _nodes[i], isReplaceable: true));
             }
-
-            SpareBuffers.Return(body);
         }
 
         protected override void Take(int position, in Answer answer)

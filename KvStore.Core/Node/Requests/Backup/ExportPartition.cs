@@ -34,12 +34,11 @@ public readonly ref struct ExportPartition(ExportRequest export) : IRequest<Expo
             return;
         }
 
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _export.Encode(body);
         coordinator.Route(_export.Copy == 0
             ? new RoutedBeginning(coordinator, context, body.Written, new PartitionId(_export.Partition))
             : new RequestToNode(coordinator, context, FrameType.Export, body.Written, new NodeId(_export.Node), isReplaceable: false));
-        SpareBuffers.Return(body);
     }
 
     /// <summary>Begins at the leader.</summary>

@@ -26,10 +26,9 @@ internal readonly ref struct CountSizes(SizesRequest request) : IRequest<CountSi
     void IRequest<CountSizes>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (!coordinator.HasPartition<CountSizes>(_request.Partition, context)) return;
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         _request.Encode(body);
         coordinator.Route(new RoutedCount(coordinator, context, body.Written, _request));
-        SpareBuffers.Return(body);
     }
 
     private sealed class RoutedCount(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, SizesRequest request)

@@ -31,7 +31,7 @@ internal sealed class GatheredBatch : ScatterGather
     public static void Start(Coordinator coordinator, in RequestContext context, in WriteRequestView view)
     {
         var batch = new GatheredBatch(coordinator, context, view);
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         for (var i = 0; i < batch._parts.Count; i++)
         {
             var part = batch._parts[i];
@@ -41,8 +41,6 @@ internal sealed class GatheredBatch : ScatterGather
             SpareBuffers.Return(part.Operations);
             coordinator.Submit(WriteKeys.Of(body.Written), batch.ContextOf(i));
         }
-
-        SpareBuffers.Return(body);
     }
 
     protected override void Take(int position, in Answer answer)
@@ -60,10 +58,9 @@ internal sealed class GatheredBatch : ScatterGather
 
     protected override void End()
     {
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         WriteReply.Encode(buffer, _mode, _results);
         Context.Reply(FrameType.WriteReply, buffer.Written);
-        SpareBuffers.Return(buffer);
     }
 
     private static List<Part> Split(Topology topology, in WriteRequestView view)

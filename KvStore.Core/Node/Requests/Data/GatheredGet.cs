@@ -104,11 +104,10 @@ internal sealed class GatheredGet : ScatterGather
         var part = _results.Length;
         foreach (var (node, places) in nodes)
         {
-            var body = SpareBuffers.Rent();
+            using var rental = SpareBuffers.Rent(out var body);
             GetRequest.Encode(body, view, places);
             Coordinator.Route(new RequestToNode(Coordinator, ContextOf(part++), FrameType.Get, body.Written, node,
                 isReplaceable: view.Consistency != ReadConsistency.Quorum));
-            SpareBuffers.Return(body);
         }
 
         OnPart();
@@ -163,11 +162,10 @@ internal sealed class GatheredGet : ScatterGather
     {
         var view = GetRequestView.Decode(_request.Span);
         var place = group.Places[0];
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, view, group.Places);
         if (Volatile.Read(ref _capacity) < 0) ContextOf(place).Reply(ReplyIsFull(_groups[place].Partition));
         else Coordinator.Submit(GetKeys.Of(body.Written), ContextOf(place));
-        SpareBuffers.Return(body);
     }
 
     private static ErrorReply ReplyIsFull(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, hasEffect: false, partition);

@@ -93,7 +93,7 @@ internal sealed class GatheredPage : ScatterGather
     {
         _shares = new ScanPage?[shares.Count];
         Expect(shares.Count);
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         var position = 0;
         foreach (var (node, partitions) in shares)
         {
@@ -113,8 +113,6 @@ internal sealed class GatheredPage : ScatterGather
             Coordinator.Route(new RequestToNode(
                 Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency != ReadConsistency.Quorum));
         }
-
-        SpareBuffers.Return(body);
     }
 
     /// <summary>
@@ -147,10 +145,9 @@ internal sealed class GatheredPage : ScatterGather
                 return;
             }
 
-            var buffer = SpareBuffers.Rent();
+            using var rental = SpareBuffers.Rent(out var buffer);
             ScanReply.Encode(buffer, page);
             Context.Reply(FrameType.ScanReply, buffer.Written);
-            SpareBuffers.Return(buffer);
         }
         else Context.Reply(error);
 

@@ -49,7 +49,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         }
 
         var started = coordinator.ThisNode.NowNs;
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         try
         {
             if (coordinator.Reads.TryGetFromMemory(buffer, partition, key.Key, _view.Consistency, key.AtLeast, _view.SizesOnly, out var largeBytes))
@@ -66,10 +66,6 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         {
             // The replica has moved to another node.
             coordinator.Route(new RoutedGet(coordinator, context, partition, _view));
-        }
-        finally
-        {
-            SpareBuffers.Return(buffer);
         }
     }
 

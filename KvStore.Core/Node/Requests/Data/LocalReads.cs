@@ -1,6 +1,5 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;

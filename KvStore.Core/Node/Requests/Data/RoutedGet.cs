@@ -71,13 +71,12 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             return;
         }
 
-        var body = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var body);
         if (_group is null) GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast, _sizesOnly);
         else GetRequest.Encode(body, ReadConsistency.Nearest, GetRequestView.Decode(_group));
         var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client };
         Coordinator.Route(
             new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
-        SpareBuffers.Return(body);
     }
 
     /// <summary>Reads the key on a thread that may wait for the disk.</summary>

@@ -136,11 +136,10 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             AckedBy = end.AckedBy,
             Existed = end.Existed,
         };
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         if (end.Results is { } results) WriteReply.Encode(buffer, _mode, Spread(result, results));
         else WriteReply.Encode(buffer, result, _operations);
         End(new Answer(FrameType.WriteReply, buffer.Written), KvError.None, Outcome.Applied);
-        SpareBuffers.Return(buffer);
     }
 
     /// <summary>Names a failed condition and its key. A query for the outcome of another write has none.</summary>

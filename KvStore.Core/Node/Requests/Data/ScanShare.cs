@@ -118,14 +118,13 @@ internal sealed class ScanShare : IBarrierCompletion
             merge.Add(_coordinator.Reads.OpenScan(partition, _scan.Start.Span, _scan.End.Span, showsOverlay));
         }
 
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         var writer = new WireWriter(buffer);
         var end = AppendRecords(ref writer, merge);
         ScanReply.End(ref writer, Summary(end, served));
         writer.Complete();
         if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
         else _context.Reply(FrameType.ScanReply, buffer.Written);
-        SpareBuffers.Return(buffer);
     }
 
     private PageEnd AppendRecords(ref WireWriter writer, ScanMerge merge)

@@ -53,10 +53,9 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
 
     protected void Send(FrameType replyType, Action<IBufferWriter<byte>> encode)
     {
-        var reply = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var reply);
         encode(reply);
         End(new Answer(replyType, reply.Written), KvError.None, Outcome.None);
-        SpareBuffers.Return(reply);
     }
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) =>

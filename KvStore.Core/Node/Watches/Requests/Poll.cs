@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Watch;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using KvStore.Daemon.Ctl.Cluster.Legacy;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;

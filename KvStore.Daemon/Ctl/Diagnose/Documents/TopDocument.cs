@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Ctl.Shared.Live;
 using KvStore.Daemon.Reporting;

@@ -21,4 +21,10 @@ internal class ToolCommand(string name, string description, string example) : Co
 
     /// <summary>What its help says beside commands, arguments and options.</summary>
     public IReadOnlyList<HelpSection> More { get; init; } = [];
+
+    /// <summary>Adds options, in the order in which the help lists them.</summary>
+    protected void AddOptions(params ReadOnlySpan<Option> options)
+    {
+        foreach (var option in options) Options.Add(option);
+    }
 }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
@@ -27,8 +26,7 @@ internal sealed class ExecCommand : CtlCommand
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop")
     {
-        foreach (Option option in (Option[])[_prefixes, _mapNames, _allowed, _wait, _restart, _settle, _stopTimeout])
-            Options.Add(option);
+        AddOptions(_prefixes, _mapNames, _allowed, _wait, _restart, _settle, _stopTimeout);
     }
 
     public override string ChildUsage => ChildCommand.Usage;

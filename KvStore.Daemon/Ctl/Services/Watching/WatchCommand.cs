@@ -19,7 +19,7 @@ internal sealed class WatchCommand : CtlCommand
     private readonly Argument<string> _prefix = Parameters.Operand("PREFIX", "watch the keys with this prefix; '' means all keys");
     private readonly Option<bool> _key = Parameters.Flag("--key", "watch only the key that equals PREFIX");
     private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
     private readonly Option<PastRevision?> _from =
         PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
@@ -31,7 +31,7 @@ internal sealed class WatchCommand : CtlCommand
     public WatchCommand() : base("watch", "print changes of keys, or run a command after them", "kvctl watch web/")
     {
         Arguments.Add(_prefix);
-        foreach (Option option in (Option[])[_key, _keysOnly, _from, _settle, _maxMemory, _keyBase64]) Options.Add(option);
+        AddOptions(_key, _keysOnly, _from, _settle, _maxMemory, _keyBase64);
         Exclusive(_from, _settle);
         Exclusive(_from, _maxMemory);
     }

@@ -20,7 +20,9 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     {
         var known = await client.Admin.TokensAsync(cancellation: interrupted);
         var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
-        var answers = await Task.WhenAll(topology.Members.Select(async member => (member.Name, Reply: await AskAsync(client, member.Address, interrupted))));
+        var replies = await EachNode.AskAsync(
+            topology, address => client.Admin.TokensAsync(address, s_timeout, interrupted), isFatal: _ => false);
+        var answers = topology.Members.Zip(replies, (member, reply) => (member.Name, Reply: reply)).ToList();
         var uses = answers.SelectMany(answer => answer.Reply?.Uses ?? []).GroupBy(use => use.Name)
             .ToDictionary(same => same.Key, same => new TokenUse(same.Key, (uint)same.Sum(use => use.Connections), (uint)same.Sum(use => use.Outdated)));
         return new TokenSurvey(known, uses, [.. answers.Where(answer => answer.Reply is null).Select(answer => answer.Name)]);
@@ -73,17 +75,5 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
         {
             Advice = "give the clients the new connection string first. To disconnect them instead, add --force",
         };
-    }
-
-    private static async Task<TokensReply?> AskAsync(KvClient client, string address, CancellationToken interrupted)
-    {
-        try
-        {
-            return await client.Admin.TokensAsync(address, s_timeout, interrupted);
-        }
-        catch (KvException e) when (e.Code != KvError.Cancelled)
-        {
-            return null;
-        }
     }
 }
