@@ -87,8 +87,7 @@ internal static class StorageDocument
             segments.Add($"{segment.Number}", $"{segment.FirstLsn}", $"{segment.Bytes}", $"{segment.UsedBytes}");
         foreach (var table in (TextTable[])[partitions, tables, segments])
         {
-            text.Append('\n');
-            table.AppendTo(text);
+            text.Append('\n').Append(table);
         }
     }
 

@@ -37,6 +37,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>The node names for error messages. They are node IDs until a command has fetched the topology.</summary>
     public NodeNames Names { get; set; } = NodeNames.Numbers;
 
+    /// <summary>The key that the command's error names, if the command is about one.</summary>
+    public byte[]? Key { get; set; }
+
     /// <summary>Returns a context for a command that always prints JSON.</summary>
     public CtlContext WithJson() => new(streams, settings with { Json = true }, endsUnread, interrupted);
 

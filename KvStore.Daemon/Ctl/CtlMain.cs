@@ -125,7 +125,7 @@ internal static class CtlMain
         }
         catch (KvException failure)
         {
-            return context.Fail(command.ErrorOf(failure));
+            return context.Fail(command.ErrorOf(failure), context.Key);
         }
     }
 

@@ -53,8 +53,7 @@ internal static class ActivityDocument
             else table.Add(Shown(row.Reads), Shown(row.Writes), Shown(row.Errors), $"{row.Client}");
         }
 
-        var text = new StringBuilder();
-        if (rows.Count > 0) table.AppendTo(text);
+        var text = new StringBuilder(rows.Count > 0 ? $"{table}" : "");
         text.Append(rows.Count > 0 ? "These are estimates from" : byKey ? "No visible key stands out in" : "No visible request is in")
             .Append(HumanText.Invariant($" a sample of the last {ActivityReply.WindowSeconds} s.\n"));
         return activity.Missing.Count == 0 ? $"{text}" : $"{text}They lack the clients of {string.Join(", ", names.All(activity.Missing))}.\n";

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
@@ -36,20 +34,16 @@ internal static class LeaseDocument
         foreach (var lease in leases)
         {
             table.Add(
-                KeyText.Display(lease.Name.Span), $"{lease.Id:x16}", Time(lease.TtlMs), Time(lease.RemainingMs), Digits(lease.Keys),
+                KeyText.Display(lease.Name.Span), $"{lease.Id:x16}", Time(lease.TtlMs), Time(lease.RemainingMs), $"{lease.Keys}",
                 lease.Owner.Length == 0 ? "-" : lease.Owner,
-                lease.Fence == 0 ? "-" : Digits(lease.Fence), lease.Fence == 0 ? "-" : ValueText(lease.Value.Span));
+                lease.Fence == 0 ? "-" : $"{lease.Fence}", lease.Fence == 0 ? "-" : ValueText(lease.Value.Span));
         }
 
-        var text = new StringBuilder();
-        table.AppendTo(text);
-        return text.ToString();
+        return $"{table}";
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "A lease, and the holder if it is that of a lock.");
-
-    private static string Digits(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 
     private static string Time(ulong ms) => SpokenDuration.Of(TimeSpan.FromMilliseconds(ms));
 

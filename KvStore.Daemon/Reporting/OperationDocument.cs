@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -48,17 +47,16 @@ internal static class OperationDocument
     public static string Table(IReadOnlyCollection<OperationProgress> all)
     {
         if (all.Count == 0) return "No operations yet.\n";
-        var text = new StringBuilder();
         var table = new TextTable("ID", "OPERATION", "STATE", "DATA", "STARTED").Right("ID", "DATA");
         foreach (var progress in all)
         {
             var operation = progress.Operation;
             table.Add(
-                operation.Id.ToString(CultureInfo.InvariantCulture), operation.Title, operation.IsOpen ? Percent(progress) : StateOf(operation),
+                $"{operation.Id}", operation.Title, operation.IsOpen ? Percent(progress) : StateOf(operation),
                 operation.Bytes > 0 ? HumanText.Bytes(operation.Bytes) : NotKnown, DocumentWriter.MomentText((long)operation.StartedMs));
         }
 
-        table.AppendTo(text);
+        var text = new StringBuilder($"{table}");
         foreach (var progress in all)
             foreach (var reason in progress.WaitsFor) text.Append(HumanText.Wrap($"Operation {progress.Operation.Id} is waiting: {reason}."));
         return text.ToString();

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Messages;
 
@@ -48,10 +47,7 @@ internal static class SizesDocument
         Add(survey.Total.Bytes, survey.Total.Keys, "(total)");
         var keys = new TextTable("SIZE", "LARGEST KEYS").Right("SIZE");
         foreach (var row in survey.LargestKeys) keys.Add(HumanText.Bytes((ulong)row.Bytes), NameOf(row));
-        var text = new StringBuilder();
-        folders.AppendTo(text);
-        keys.AppendTo(text.Append('\n'));
-        return $"{text}";
+        return $"{folders}\n{keys}";
 
         void Add(long bytes, long count, string name) => folders.Add(HumanText.Bytes((ulong)bytes), HumanText.Count(count), name);
     }

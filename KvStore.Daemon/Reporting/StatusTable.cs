@@ -30,7 +30,7 @@ internal static class StatusTable
             }
         }
 
-        table.AppendTo(text);
+        text.Append(table);
     }
 
     /// <summary>Formats the lag. That of an unreachable node is unknown, unless a leader reports one.</summary>

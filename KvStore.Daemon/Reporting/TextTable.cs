@@ -26,8 +26,9 @@ internal sealed class TextTable(params string[] headings)
     public void AddHeading(string line) => _headings[_rows.Count] = line;
 
     /// <summary>The table, each line ended by a line feed and without trailing blanks.</summary>
-    public void AppendTo(StringBuilder text)
+    public override string ToString()
     {
+        var text = new StringBuilder();
         var widths = new int[headings.Length];
         foreach (var row in _rows)
         {
@@ -42,5 +43,7 @@ internal sealed class TextTable(params string[] headings)
                 line.Append(_right[i] ? row[i].PadLeft(widths[i]) : row[i].PadRight(widths[i])).Append("  ");
             text.Append(line.ToString().TrimEnd()).Append('\n');
         }
+
+        return text.ToString();
     }
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using KvStore.Protocol.Tracing;
 
 namespace KvStore.Daemon.Reporting;
@@ -41,9 +40,7 @@ internal static class TraceDocument
         }
 
         table.Add("", Ms(Math.Max(0, elapsedUs - endUs)), "kvctl", "hop to the node and back", "");
-        var text = new StringBuilder();
-        table.AppendTo(text);
-        return text.ToString().TrimEnd('\n');
+        return table.ToString().TrimEnd('\n');
     }
 
     private static string Bar(in TimelineStep step, long endUs)

@@ -15,10 +15,8 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
     private readonly Option<bool> _force =
         Parameters.Flag("--force", "with --finish: proceed even if clients still use old connection strings; tokens that were not rotated are revoked");
 
-    public ClusterRotateKeyCommand() : base("rotate-key", "rotate the cluster's TLS key", "sudo kvctl cluster rotate-key")
-    {
+    public ClusterRotateKeyCommand() : base("rotate-key", "rotate the cluster's TLS key", "sudo kvctl cluster rotate-key") =>
         AddOptions(_finish, _force);
-    }
 
     public override string Details =>
         "Rotation has three steps. This command creates a new key, and the old one stays valid. "

@@ -15,10 +15,8 @@ internal abstract class InvitationCommand : CtlCommand
     private readonly Option<bool> _plan = ChangeCommand.PlanOption();
     private readonly Option<string?> _zone = Parameters.Text("--zone", "ZONE", "with --plan: the node.zone that the new node will have");
 
-    protected InvitationCommand(string name, string description, string example) : base(name, description, example)
-    {
+    protected InvitationCommand(string name, string description, string example) : base(name, description, example) =>
         AddOptions(_plan, _zone);
-    }
 
     /// <summary>A dry run may go to any node.</summary>
     public sealed override bool IsForOwnNode(ParseResult parse) => !parse.GetValue(_plan);

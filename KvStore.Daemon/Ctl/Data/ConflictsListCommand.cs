@@ -14,10 +14,8 @@ internal sealed class ConflictsListCommand : CtlCommand
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "list only the conflicts of this key");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
-    public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list")
-    {
+    public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list") =>
         AddOptions(_key, _keyBase64);
-    }
 
     public override string Details =>
         "A node that is cut off from a partition's primary still accepts fast writes, and merges them later. If another write to the same key wins, "
@@ -26,18 +24,12 @@ internal sealed class ConflictsListCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var key = parse.GetValue(_key) is { } word ? _keyBase64.Key(parse, word) : null;
-        try
-        {
-            await using var client = await context.ConnectToAllAsync();
-            var names = new NodeNames(client.KnownTopology!);
-            var found = await ConflictListing.ListAsync(client, key, context.Interrupted);
-            if (!context.Settings.Json) context.Print(ConflictDocument.Table(found, names));
-            else foreach (var kept in found) context.Print(ConflictDocument.Json(kept, names));
-            return ExitCode.Done;
-        }
-        catch (KvException e)
-        {
-            return context.Fail(CtlError.Of(e), key);
-        }
+        context.Key = key;
+        await using var client = await context.ConnectToAllAsync();
+        var names = new NodeNames(client.KnownTopology!);
+        var found = await ConflictListing.ListAsync(client, key, context.Interrupted);
+        if (!context.Settings.Json) context.Print(ConflictDocument.Table(found, names));
+        else foreach (var kept in found) context.Print(ConflictDocument.Json(kept, names));
+        return ExitCode.Done;
     }
 }

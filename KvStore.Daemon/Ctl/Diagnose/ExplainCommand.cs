@@ -21,16 +21,10 @@ internal sealed class ExplainCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var key = _keyBase64.Key(parse, _key);
-        try
-        {
-            await using var client = await context.ConnectAsync();
-            var reply = await client.Admin.ExplainAsync(key, cancellation: context.Interrupted);
-            context.Print(ExplainDocument.Json(key, reply), ExplainDocument.Text(key, reply));
-            return ExitCode.Done;
-        }
-        catch (KvException e)
-        {
-            return context.Fail(CtlError.Of(e), key);
-        }
+        context.Key = key;
+        await using var client = await context.ConnectAsync();
+        var reply = await client.Admin.ExplainAsync(key, cancellation: context.Interrupted);
+        context.Print(ExplainDocument.Json(key, reply), ExplainDocument.Text(key, reply));
+        return ExitCode.Done;
     }
 }

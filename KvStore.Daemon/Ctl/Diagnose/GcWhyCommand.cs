@@ -30,25 +30,19 @@ internal sealed class GcWhyCommand : CtlCommand
         var key = parse.GetValue(_key) is { } word ? _keyBase64.Key(parse, word) : null;
         var partition = parse.GetValue(_partition);
         if (key is not null && partition is not null) throw new UsageException("name a key or a partition, not both");
-        try
-        {
-            await using var client = await context.ConnectAsync();
-            var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-            if (partition >= topology.PartitionCount)
-                throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, numbered from 0");
-            ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
-                : partition is { } one ? [(ushort)one]
-                : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];
-            var answers = await EachNode.AskAsync(
-                topology, address => client.Admin.GcHorizonsAsync(address, cancellation: context.Interrupted));
-            var report = GcReport.Of(partitions, answers.OfType<FloorsReply>());
-            var (names, nowMs) = (new NodeNames(topology), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
-            context.Print(GcDocument.Json(report, names, nowMs), GcDocument.Text(report, names, nowMs));
-            return report.Unanswered == 0 ? ExitCode.Done : ExitCode.Partial;
-        }
-        catch (KvException e)
-        {
-            return context.Fail(CtlError.Of(e), key);
-        }
+        context.Key = key;
+        await using var client = await context.ConnectAsync();
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
+        if (partition >= topology.PartitionCount)
+            throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, numbered from 0");
+        ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
+            : partition is { } one ? [(ushort)one]
+            : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];
+        var answers = await EachNode.AskAsync(
+            topology, address => client.Admin.GcHorizonsAsync(address, cancellation: context.Interrupted));
+        var report = GcReport.Of(partitions, answers.OfType<FloorsReply>());
+        var (names, nowMs) = (new NodeNames(topology), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        context.Print(GcDocument.Json(report, names, nowMs), GcDocument.Text(report, names, nowMs));
+        return report.Unanswered == 0 ? ExitCode.Done : ExitCode.Partial;
     }
 }

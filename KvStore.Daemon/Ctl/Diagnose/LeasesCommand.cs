@@ -40,22 +40,15 @@ internal sealed class LeasesCommand : CtlCommand
         if (parse.GetValue(_force) && !revokes) throw new UsageException("--force needs --revoke");
         if (revokes && prefix.Length == 0 && (owner is null || parse.GetValue(_prefix) is not null))
             throw new UsageException("--revoke needs a PREFIX that is not empty, or --owner");
-        try
-        {
-            await using var client = await context.ConnectToAllAsync();
-            var topology = client.KnownTopology!;
-            var leases = await LeaseListing.ListAsync(
-                topology.Level, topology.PartitionCount, prefix, page => client.Admin.LeasesAsync(page, cancellation: context.Interrupted).AsTask());
-            if (owner is not null) leases.RemoveAll(lease => lease.Owner != owner);
-            if (revokes) return await RevokeAsync(client, leases, parse.GetValue(_force), context.ToTheEnd());
-            if (!context.Settings.Json) context.Print(LeaseDocument.Table(leases));
-            else foreach (var lease in leases) context.Print(LeaseDocument.Json(lease));
-            return ExitCode.Done;
-        }
-        catch (KvException e)
-        {
-            return context.Fail(CtlError.Of(e));
-        }
+        await using var client = await context.ConnectToAllAsync();
+        var topology = client.KnownTopology!;
+        var leases = await LeaseListing.ListAsync(
+            topology.Level, topology.PartitionCount, prefix, page => client.Admin.LeasesAsync(page, cancellation: context.Interrupted).AsTask());
+        if (owner is not null) leases.RemoveAll(lease => lease.Owner != owner);
+        if (revokes) return await RevokeAsync(client, leases, parse.GetValue(_force), context.ToTheEnd());
+        if (!context.Settings.Json) context.Print(LeaseDocument.Table(leases));
+        else foreach (var lease in leases) context.Print(LeaseDocument.Json(lease));
+        return ExitCode.Done;
     }
 
     /// <summary>With --json, it prints each lease that it has revoked.</summary>

@@ -47,8 +47,7 @@ internal static class MembersDocument
                 $"{member.Weight}", LayoutFields.StateCell(StateOf(member), member)]);
         }
 
-        table.AppendTo(text);
-        return text.ToString();
+        return $"{text}{table}";
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(

@@ -36,8 +36,7 @@ internal static class RecoverDocument
             table.Add(
                 replicas.Key.Node, replicas.Count().ToString(CultureInfo.InvariantCulture),
                 replicas.Key.IsEmpty ? "none: they restart empty" : Span([.. replicas.Select(partition => (long)partition.TimeMs)]));
-        var text = new StringBuilder();
-        table.AppendTo(text);
+        var text = new StringBuilder($"{table}");
         var empty = reply.Partitions.Count(partition => partition.TimeMs == 0);
         text.Append('\n').Append(HumanText.Wrap(
             $"{reply.Partitions.Count} of {reply.PartitionCount} partitions {(isPlan ? "would recover" : "recover")} from the most recent surviving "

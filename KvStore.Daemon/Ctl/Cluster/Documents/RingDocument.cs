@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Reporting.Legacy;
@@ -50,16 +49,13 @@ internal static class RingDocument
             .Right("WEIGHT", "OWNS", "REPLICAS", "PREFERRED", "PRIMARIES");
         foreach (var share in RingShare.Of(topology).OrderBy(share => share.Member.Name, NameOrder.Instance))
             table.Add(
-                share.Member.Name, share.Member.Zone, Number(share.Member.Weight), HumanText.Percent(share.Owns), Number(share.Replicas),
-                Number(share.Preferred), Number(share.Primaries));
-        table.AppendTo(text);
-        return text.ToString();
+                share.Member.Name, share.Member.Zone, $"{share.Member.Weight}", HumanText.Percent(share.Owns), $"{share.Replicas}",
+                $"{share.Preferred}", $"{share.Primaries}");
+        return $"{text}{table}";
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "The placement of replicas and primaries, as the queried node sees it.");
-
-    private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
 
     private static IEnumerable<Placement> Placements(TopologyReply topology)
     {

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
@@ -39,12 +38,10 @@ internal static class ConflictDocument
     public static string Table(IReadOnlyCollection<KeptConflict> all, NodeNames names)
     {
         if (all.Count == 0) return "No conflicts in the last 30 days.\n";
-        var text = new StringBuilder();
         var table = new TextTable("ID", "KEY", "REASON", "NODE", "WRITTEN");
         foreach (var (id, conflict) in all)
             table.Add(id.ToString(), KeyText.Display(conflict.Key.Span), WordOf(conflict.Reason), names[conflict.Node] ?? "", WrittenAt(conflict));
-        table.AppendTo(text);
-        return text.ToString();
+        return $"{table}";
     }
 
     public static string Text(KeptConflict kept, NodeNames names, in ReadResult now)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Reporting.Legacy;
@@ -80,8 +79,7 @@ internal static class ExplainDocument
             + $"{(Primary(reply) is { } primary ? $"primary {primary}" : "no primary known")}\n\n");
         var table = new TextTable("REPLICA", "ROLE", "APPLIED", "STALE", "RECORD", "VERSION", "WRITTEN").Right("APPLIED", "STALE");
         foreach (var replica in reply.Replicas) table.Add(Row(replica));
-        table.AppendTo(text);
-        text.Append('\n');
+        text.Append(table).Append('\n');
         foreach (var replica in reply.Replicas.Where(r => r.Reason.Length > 0))
             text.Append(HumanText.Wrap($"{NameOf(replica)} {replica.Reason}"));
         text.Append(VerdictText("local read", reply.LocalRead));
@@ -101,7 +99,7 @@ internal static class ExplainDocument
     {
         if (Role(replica) is not { } role) return [NameOf(replica), .. Enumerable.Repeat(None, 6)];
         return [
-            NameOf(replica), role, Number(replica.AppliedIndex),
+            NameOf(replica), role, $"{replica.AppliedIndex}",
             replica.StalenessMs is { } stale ? SpokenDuration.Of(TimeSpan.FromMilliseconds(stale)) : None,
             replica.Found ? "live" : replica.Tombstone ? "deleted" : "absent",
             replica.Revision.IsNone ? None : replica.Revision.VersionText,
@@ -128,6 +126,4 @@ internal static class ExplainDocument
         ReplicaRole.Learner => "learner",
         _ => null,
     };
-
-    private static string Number(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -69,8 +69,7 @@ internal static class TopDocument
                 Time(member.Status?.Traffic.P99Us), Time(member.Status?.FsyncP95Us), StatusTable.Lag(member));
         }
 
-        table.AppendTo(text);
-        StatusDocument.AppendOperations(text, now);
+        StatusDocument.AppendOperations(text.Append(table), now);
         return text.ToString();
     }
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
@@ -35,9 +34,7 @@ internal sealed class ChangeTable
 
         var table = new TextTable([.. columns.Select(column => column[0])]);
         for (var line = 1; line <= rows.Count; line++) table.Add([.. columns.Select(column => column[line])]);
-        var text = new StringBuilder();
-        table.AppendTo(text);
-        return string.Concat($"{text}".Split('\n')[..^1].Select((line, at) => $"{line}\n{(at == 0 ? "" : ValueDiff.Indented(rows[at - 1].Diff))}"));
+        return string.Concat($"{table}".Split('\n')[..^1].Select((line, at) => $"{line}\n{(at == 0 ? "" : ValueDiff.Indented(rows[at - 1].Diff))}"));
     }
 
     /// <summary>Each column begins with its heading.</summary>

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
@@ -41,10 +40,8 @@ internal static class PolicyDocument
                 DocumentWriter.MomentText(policy.CompleteMs));
         }
 
-        var text = new StringBuilder();
-        table.AppendTo(text);
-        text.Append("A key with more than KEEP changes, or a purged one, reaches less far back.\n");
-        return survey.Bytes == 0 ? $"{text}" : $"{text}The histories take {HumanText.Bytes(survey.Bytes)}.\n";
+        var text = $"{table}A key with more than KEEP changes, or a purged one, reaches less far back.\n";
+        return survey.Bytes == 0 ? text : $"{text}The histories take {HumanText.Bytes(survey.Bytes)}.\n";
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(

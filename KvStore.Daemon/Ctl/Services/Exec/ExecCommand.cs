@@ -24,10 +24,8 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
     private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "at a restart, the time from SIGTERM to SIGKILL (default 30s)");
 
-    public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop")
-    {
+    public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
         AddOptions(_prefixes, _mapNames, _allowed, _wait, _restart, _settle, _stopTimeout);
-    }
 
     public override string ChildUsage => ChildCommand.Usage;
 

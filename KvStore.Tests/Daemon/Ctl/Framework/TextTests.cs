@@ -15,7 +15,7 @@ public sealed class TextTests
         table.Add("a", "1");
         table.Add("longer", "12345");
         var text = new StringBuilder();
-        table.AppendTo(text);
+        text.Append(table);
         text.ToString().ShouldBe("NAME     SIZE\na           1\nlonger  12345\n");
         Should.Throw<ArgumentException>(() => table.Add("one cell"));
     }
