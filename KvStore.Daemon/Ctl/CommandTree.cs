@@ -5,7 +5,6 @@ using KvStore.Daemon.Ctl.Cluster;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Data;
 using KvStore.Daemon.Ctl.Diagnose;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.History;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Restoring;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 
 namespace KvStore.Daemon.Ctl.Backup;

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Restoring;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

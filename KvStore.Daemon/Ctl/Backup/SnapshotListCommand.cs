@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 
 namespace KvStore.Daemon.Ctl.Backup;

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Cluster.Operations;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;

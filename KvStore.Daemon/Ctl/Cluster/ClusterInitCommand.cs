@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Numerics;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Ctl.Cluster.Legacy;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

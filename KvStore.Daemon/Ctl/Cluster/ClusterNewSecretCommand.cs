@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Framework;
 
 namespace KvStore.Daemon.Ctl.Cluster;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Framework;
 
 namespace KvStore.Daemon.Ctl.Cluster;
 

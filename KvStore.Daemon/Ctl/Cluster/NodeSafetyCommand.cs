@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Health;

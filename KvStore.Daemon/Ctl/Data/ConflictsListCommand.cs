@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Data.Queries;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text;
 using KvStore.Daemon.Ctl.Data.Documents;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Output;

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;

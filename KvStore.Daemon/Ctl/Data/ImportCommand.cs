@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

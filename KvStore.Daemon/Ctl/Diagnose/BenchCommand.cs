@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Load;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Shared.Queries;

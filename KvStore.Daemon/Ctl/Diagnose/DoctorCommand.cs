@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;

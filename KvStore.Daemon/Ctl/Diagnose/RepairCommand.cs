@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Queries;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Queries;

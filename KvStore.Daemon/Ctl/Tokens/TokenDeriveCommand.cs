@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Input;

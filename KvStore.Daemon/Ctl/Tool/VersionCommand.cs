@@ -1,5 +1,4 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Framework;
 
 namespace KvStore.Daemon.Ctl.Tool;
 

@@ -1,5 +1,4 @@
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Framework;
 using KvStore.Daemon.Ctl.Framework.Help;
 using NUnit.Framework;
 using Shouldly;

@@ -4,7 +4,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Framework;
+namespace KvStore.Daemon.Ctl;
 
 /// <summary>A command of kvctl: its definition on the command line, and its action.</summary>
 internal abstract class CtlCommand(string name, string description, string example) : ToolCommand(name, description, example)

@@ -1,7 +1,7 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
-namespace KvStore.Daemon.Ctl.Framework;
+namespace KvStore.Daemon.Ctl;
 
 /// <summary>A command that changes the state of the cluster. It is idempotent, so the operator can repeat it after an unknown outcome.</summary>
 internal abstract class OrderCommand(string name, string description, string example) : CtlCommand(name, description, example)

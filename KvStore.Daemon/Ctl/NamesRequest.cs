@@ -1,7 +1,7 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
-namespace KvStore.Daemon.Ctl.Framework;
+namespace KvStore.Daemon.Ctl;
 
 /// <summary>
 /// Fetches the node names on the same connection as the main request and in parallel, so that they cost no extra round trip. The names are optional: without a
