@@ -54,6 +54,9 @@ internal sealed class Scrubber
         /// <summary>The result of the last comparison, or null while it runs.</summary>
         public Agreement? Result { get; set; }
 
+        /// <summary>When the last comparison that has ended began, if its replicas were equal. Otherwise 0.</summary>
+        public long EqualNs { get; set; }
+
         public int Failures { get; set; }
 
         /// <summary>A caller of <see cref="Expedite"/> waits for the next comparison, so the last result does not count any more.</summary>
@@ -147,7 +150,10 @@ internal sealed class Scrubber
     private RepairState StateOf(ReplicaStatus status, Schedule schedule, long fromNs)
     {
         var result = schedule.BegunNs >= fromNs && !schedule.IsRequested ? schedule.Result : null;
-        return result == Agreement.Equal ? RepairState.Equal
+
+        // If a pass takes longer than the interval, some partition is always being read again.
+        var isRepeated = _round?.Schedule == schedule && schedule.EqualNs >= fromNs && !schedule.IsRequested;
+        return result == Agreement.Equal || isRepeated ? RepairState.Equal
             : _round?.Schedule == schedule ? RepairState.Reading
             : result == Agreement.NoMajority ? RepairState.NoMajority
             : HasCorruption(status) || result == Agreement.MostEqual ? RepairState.Replacing
@@ -240,6 +246,7 @@ internal sealed class Scrubber
         // A replica that did not answer may still break the tie.
         if (result.Agreement == Agreement.NoMajority && round.Answers.Count < round.ReportedNs.Count) result = result with { Agreement = Agreement.Incomplete };
         schedule.Result = result.Agreement;
+        schedule.EqualNs = result.Agreement == Agreement.Equal ? schedule.BegunNs : 0;
         if (result.Agreement == Agreement.Equal)
         {
             Interlocked.Increment(ref _context.Counters.PartitionsCompared);

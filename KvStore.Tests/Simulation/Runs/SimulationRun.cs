@@ -130,7 +130,7 @@ internal sealed class SimulationRun : IDisposable
         foreach (var stop in _nemesis.Stops) _violations.Add(new Violation("stop", stop));
         foreach (var refusal in _nemesis.Refusals) _violations.Add(new Violation("start", refusal));
         if (!isAtRest)
-            _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}"));
+            _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}\n{Pending()}"));
         return isAtRest ? FinalState.Read(_cluster.Running) : [];
     }
 
@@ -201,10 +201,13 @@ internal sealed class SimulationRun : IDisposable
     /// <summary>As after `kvctl repair`: all replicas of each partition have been read to their ends, and were equal.</summary>
     private bool IsRepaired()
     {
-        var partitions = _cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Expedite(_cluster.World.NowNs - _healedNs, default)).ToList();
+        var partitions = Scrubs();
         return partitions.Count == _scenario.Partitions && partitions.All(partition => partition.State == RepairState.Equal)
             && _cluster.Running.All(node => node.Storage.ReadStatistics().CorruptTables == 0);
     }
+
+    private List<PartitionRepair> Scrubs() =>
+        [.. _cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Expedite(_cluster.World.NowNs - _healedNs, default))];
 
     private bool IsAtRest()
     {
@@ -230,10 +233,20 @@ internal sealed class SimulationRun : IDisposable
         var raft = r.Replica.Raft;
         var halt = r.Replica.Status.Halt is null ? "" : " halted";
         return $"partition {r.Replica.Id} {r.Node.Self}: {raft.Role} term {raft.Term} leader {raft.Leader} last {raft.Log.LastIndex} durable {raft.Durable} "
-            + $"commit {raft.Commit} applied {raft.Applied}{halt}";
+            + $"commit {raft.Commit} applied {raft.Applied}{halt}{Unsettled(r.Replica)}";
     })) + $"\n{_cluster.Running.Sum(node => node.Counters.DetachedWrites)} writes wait to be merged; {_clients.Count(c => !c.IsIdle)} clients wait; "
         + $"last writes: {string.Join(", ", _lastWrites.Where(w => !w.Value.IsDone || w.Value.Error is not null).Select(w => $"{w.Key}: {w.Value}"))}; "
         + $"last reads: {string.Join(", ", _lastReads.Where(r => r.Value.Value is null).Select(r => $"{r.Key}: {r.Value}"))}";
+
+    private string Unsettled(Replica replica) => _cluster.IsSettled(replica.Id) ? ""
+        : $"; has {replica.Raft.Configuration}, wanted {string.Join(' ', _cluster.WantedOf(replica.Id))}";
+
+    private string Pending() =>
+        $"members up: {_nemesis.AreMembersUp}; handing over: {_cluster.HandingOver}; "
+        + $"not scrubbed: {string.Join(", ", Scrubs().Where(one => one.State != RepairState.Equal))}; "
+        + $"open: {string.Join(", ", _cluster.Topology.Operations.Where(one => one.IsOpen).Select(one => one.Title))}; "
+        + $"absent: {string.Join(' ', _cluster.Topology.Members.Where(one => one.Absence.IsAbsent).Select(one => one.Id))}; "
+        + $"topology versions: {string.Join(", ", _cluster.Running.Select(node => $"{node.Self} {node.Topology.Version}"))}";
 
     private void OnGone(int node)
     {
