@@ -77,7 +77,7 @@ need_slow_test_tools() {
   need_rpm_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
-  for tool in ip:iproute2 mkfs.ext4:e2fsprogs chromium curl node:nodejs python3 rclone wget; do
+  for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
