@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -24,6 +25,7 @@ internal sealed class GetCommand : CtlCommand
     private readonly Option<bool> _raw =
         Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
+    private readonly Option<string?> _identity = AgeIdentity.Option();
 
     private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(
         "--at-least", "REVISION", "read your write: return data no older than this revision",
@@ -42,7 +44,7 @@ internal sealed class GetCommand : CtlCommand
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
         Arguments.Add(_keys);
-        AddOptions([.. _mode.All, _atLeast, _at, _default, _raw, _keyBase64]);
+        AddOptions([.. _mode.All, _atLeast, _at, _default, _raw, _identity, _keyBase64]);
         Exclusive(_mode.All);
         foreach (Option other in (Option[])[_mode.Local, _mode.Nearest, _atLeast]) Exclusive(_at, other);
     }
@@ -59,6 +61,7 @@ internal sealed class GetCommand : CtlCommand
         var at = parse.GetValue(_at);
         var etcdRevision = at is null ? null : CheckHistoryRead(keys, at, context);
         var options = new ReadOptions(at is null ? _mode.Consistency(parse, context.Settings.Read) : ReadConsistency.Quorum, atLeast ?? WireRevision.None);
+        var identity = AgeIdentity.Of(parse.GetValue(_identity));
         try
         {
             await using var client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
@@ -76,7 +79,11 @@ internal sealed class GetCommand : CtlCommand
                     : point is not null ? ReadAsync(client, keys[place], point, context)
                     : ReadAsync(client, keys[place], etcdRevision!, context));
                 foreach (var (place, read) in some.Zip(reads))
-                    code = ExitCode.Combine(code, print.Print(keys[place], await read, names is null ? NodeNames.Numbers : await names.GetAsync()));
+                {
+                    var answer = await DecryptAsync(await read, identity, context);
+                    var known = names is null ? NodeNames.Numbers : await names.GetAsync();
+                    code = ExitCode.Combine(code, print.Print(keys[place], answer, known));
+                }
             }
 
             return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code!.Value;
@@ -86,6 +93,21 @@ internal sealed class GetCommand : CtlCommand
             var error = CtlError.Of(e);
             foreach (var key in keys) context.Fail(error, key, options.Consistency.Name());
             return ExitCode.Of(error);
+        }
+    }
+
+    private static async Task<KeyAnswer> DecryptAsync(KeyAnswer answer, AgeIdentity? identity, CtlContext context)
+    {
+        if (identity is null || answer.Error is not null) return answer;
+        if (!AgeIdentity.IsEncrypted(answer.Result.Value.Span)) return answer;
+        try
+        {
+            var clear = await identity.DecryptAsync(answer.Result.Value, context.Interrupted);
+            return answer with { Result = answer.Result with { Value = clear } };
+        }
+        catch (KvException e)
+        {
+            return KeyAnswer.Of(e);
         }
     }
 

@@ -1,7 +1,9 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Framework.Children;
 
@@ -39,7 +41,15 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
     /// <summary>Common settings that match a reserved pattern, but load nothing.</summary>
     private static readonly string[] s_harmless = ["DOTNET_ENVIRONMENT", "PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE"];
 
+    /// <summary>What the encrypted values of the last variables have become. Each is decrypted only once.</summary>
+    private Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _encrypted = [];
+
     public IReadOnlyList<byte[]> Prefixes => prefixes;
+
+    public AgeIdentity? Identity { get; init; }
+
+    /// <summary>Gets a message for each value that stays encrypted.</summary>
+    public Action<string>? Warn { get; init; }
 
     /// <summary>Names all reserved variables, and the options that allow them. Null if there is none.</summary>
     public static KvException? RefusalOfReserved(IEnumerable<string> names)
@@ -64,39 +74,80 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
     /// <param name="records">Those of each prefix.</param>
     /// <returns>In the order of names. The values are as <see cref="RawArguments.Decode"/> gives them.</returns>
     /// <exception cref="KvException">A record cannot or may not be a variable.</exception>
-    public List<(string Name, string Value)> Of(IEnumerable<IEnumerable<ScanRecord>> records)
+    public async Task<List<(string Name, string Value)>> OfAsync(
+        IEnumerable<IEnumerable<ScanRecord>> records, CancellationToken cancellation)
     {
-        var (variables, total) = (new SortedDictionary<string, string>(StringComparer.Ordinal), 0);
+        var variables = new List<(string Name, string Value)>();
+        var encrypted = new Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(KeyComparer.Instance);
+        foreach (var (name, stored) in ByName(records))
+        {
+            var record = stored;
+            if (AgeIdentity.IsEncrypted(stored.Value.Span))
+            {
+                record = stored with { Value = await DecryptAsync(name, stored, cancellation) };
+                encrypted[stored.Value] = record.Value;
+            }
+
+            VariableNames.CheckValue(record);
+            RequireRoom(name, record);
+            variables.Add((name, RawArguments.Decode(record.Value.Span)));
+        }
+
+        _encrypted = encrypted;
+        return variables;
+    }
+
+    private static int BytesOf(string name, in ScanRecord record) => name.Length + record.Value.Length + "=\0".Length;
+
+    private static void RequireRoom(string name, in ScanRecord record)
+    {
+        if (BytesOf(name, record) <= MaxVariableBytes) return;
+        throw VariableNames.Refusal(
+            record, $"a variable has at most {MaxVariableBytes >> 10} KiB",
+            "move the key, and read it with 'kvctl get'");
+    }
+
+    /// <summary>Counts the stored bytes, because a scan ends at that limit and leaves records out.</summary>
+    private SortedDictionary<string, ScanRecord> ByName(IEnumerable<IEnumerable<ScanRecord>> records)
+    {
+        var (named, total) = (new SortedDictionary<string, ScanRecord>(StringComparer.Ordinal), 0);
         foreach (var (prefix, ofPrefix) in prefixes.Zip(records))
         {
             var names = new VariableNames(prefix, mapsNames);
             foreach (var record in ofPrefix)
             {
-                if (names.Add(record) is not { } name) continue;
-                var bytes = name.Length + record.Value.Length + "=\0".Length;
-                total += bytes;
-                RequireRoom(record, bytes, total);
-                variables[name] = RawArguments.Decode(record.Value.Span);
+                if (names.AddName(record) is not { } name) continue;
+                named[name] = record;
+                total += BytesOf(name, record);
+                if (total <= MaxBytes) continue;
+                throw VariableNames.Refusal(
+                    record, $"with it, the variables have more than {MaxBytes >> 20} MiB",
+                    "use a prefix that holds only variables");
             }
         }
 
-        if (RefusalOfReserved(variables.Keys.Except(allowed)) is { } refusal) throw refusal;
-        return [.. variables.Select(variable => (variable.Key, variable.Value))];
+        return RefusalOfReserved(named.Keys.Except(allowed)) is { } refusal ? throw refusal : named;
     }
 
-    private static void RequireRoom(in ScanRecord record, int bytes, int totalBytes)
+    private async Task<ReadOnlyMemory<byte>> DecryptAsync(
+        string name, ScanRecord record, CancellationToken cancellation)
     {
-        if (bytes > MaxVariableBytes)
+        if (_encrypted.TryGetValue(record.Value, out var known)) return known;
+        if (Identity is null)
         {
-            throw VariableNames.Refusal(
-                record, $"a variable has at most {MaxVariableBytes >> 10} KiB",
-                "move the key, and read it with 'kvctl get'");
+            Warn?.Invoke($"{name} is encrypted, and stays so without {AgeIdentity.OptionName} FILE");
+            return record.Value;
         }
 
-        if (totalBytes <= MaxBytes) return;
-        throw VariableNames.Refusal(
-            record, $"with it, the variables have more than {MaxBytes >> 20} MiB",
-            "use a prefix that holds only variables");
+        try
+        {
+            // `echo` and a terminal end a password with a line break, which `sync --trim` cannot reach.
+            return SingleLine.Trimmed(await Identity.DecryptAsync(record.Value, cancellation));
+        }
+        catch (KvException failure)
+        {
+            throw VariableNames.Refusal(record, failure.Message, failure.Advice);
+        }
     }
 
     private static bool IsReserved(string name) => !s_harmless.Contains(name)

@@ -27,9 +27,27 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
             Advice = advice,
         };
 
+    /// <exception cref="KvException">No variable can have the value of the record.</exception>
+    public static void CheckValue(in ScanRecord record)
+    {
+        if (!record.Value.Span.Contains((byte)0)) return;
+        var advice = AgeIdentity.IsEncrypted(record.Value.Span)
+            ? $"it is encrypted: give {AgeIdentity.OptionName} to 'kvctl exec', or encrypt it with 'age --armor'"
+            : "store it as base64";
+        throw Refusal(record, "its value has a NUL byte, which no variable can hold", advice);
+    }
+
     /// <returns>Its name, or null for a folder.</returns>
     /// <exception cref="KvException">No variable can have its name or its value, or the name is taken.</exception>
     public string? Add(in ScanRecord record)
+    {
+        var name = AddName(record);
+        CheckValue(record);
+        return name;
+    }
+
+    /// <summary>As <see cref="Add"/>, but accepts any value.</summary>
+    public string? AddName(in ScanRecord record)
     {
         if (IsFolder(record, prefix)) return null;
         var rest = Encoding.UTF8.GetString(record.Key.Span[prefix.Length..]);
@@ -47,9 +65,7 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
 
         if (maps && !_unmapped.TryAdd(name, rest))
             throw Refusal(record, $"it would be {name}, and so would '{_unmapped[name]}'", "delete one of the keys");
-        return record.Value.Span.Contains((byte)0)
-            ? throw Refusal(record, "its value has a NUL byte, which no variable can hold", "store it as base64")
-            : name;
+        return name;
     }
 
     private static string Mapped(string name) => string.Concat(name.Select(letter =>

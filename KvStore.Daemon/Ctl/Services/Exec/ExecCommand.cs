@@ -18,13 +18,14 @@ internal sealed class ExecCommand : CtlCommand
         takesDashes: true);
     private readonly Option<bool> _mapNames = VariableNames.MapOption();
     private readonly Option<string[]> _allowed = Parameters.Repeated("--allow", "NAME", "accept this reserved name, such as PATH or LD_LIBRARY_PATH");
+    private readonly Option<string?> _identity = AgeIdentity.Option();
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait("give up if the cluster is unavailable for this long");
     private readonly Option<bool> _restart = Parameters.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
     private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "at a restart, the time from SIGTERM to SIGKILL (default 30s)");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
-        AddOptions(_prefixes, _mapNames, _allowed, _wait, _restart, _settle, _stopTimeout);
+        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout);
 
     public override string ChildUsage => ChildCommand.Usage;
 
@@ -48,10 +49,14 @@ internal sealed class ExecCommand : CtlCommand
 
         if (prefixes.Contains("")) context.Say("kvctl: --env is empty, so it covers all keys");
         var environment =
-            new CommandEnvironment([.. prefixes.Select(RawArguments.ToBytes)], allowed, parse.GetValue(_mapNames));
+            new CommandEnvironment([.. prefixes.Select(RawArguments.ToBytes)], allowed, parse.GetValue(_mapNames))
+            {
+                Identity = AgeIdentity.Of(parse.GetValue(_identity)),
+                Warn = doubt => context.Say($"kvctl: {doubt}"),
+            };
         using var status = new ServiceStatus(context);
         var records = await status.RetryOutagesAsync(() => FetchAsync(environment, context), parse.GetValue(_wait));
-        var variables = environment.Of(records);
+        var variables = await environment.OfAsync(records, context.Interrupted);
         foreach (var prefix in prefixes.Where((_, place) => records[place] is []))
             context.Say($"kvctl: no key begins with '{prefix}', so '{command.Name}' gets no variables from there");
         if (restarts)
@@ -59,8 +64,8 @@ internal sealed class ExecCommand : CtlCommand
             await using var watches = new FollowerGroup(
                 [.. environment.Prefixes.Select(prefix => new RecordFollower(prefix, new(), settle, status, context))],
                 context.Interrupted);
-            var restarter = new Restarter(command, environment, records, watches, context);
-            return await restarter.RunAsync(variables, stopTimeout ?? ChildOptions.UsualStopTimeout);
+            var restarter = new Restarter(command, environment, records, variables, watches, context);
+            return await restarter.RunAsync(stopTimeout ?? ChildOptions.UsualStopTimeout);
         }
 
         // Otherwise `systemctl status` would say for good that the service is waiting.

@@ -14,9 +14,10 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
 /// <param name="records">For each prefix, the last records that were accepted.</param>
+/// <param name="variables">The variables of those records.</param>
 internal sealed class Restarter(
-    ChildCommand command, CommandEnvironment environment, ScanRecord[][] records, FollowerGroup watches,
-    CtlContext context)
+    ChildCommand command, CommandEnvironment environment, ScanRecord[][] records, Variables variables,
+    FollowerGroup watches, CtlContext context)
 {
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
 
@@ -24,14 +25,14 @@ internal sealed class Restarter(
     /// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
     /// <returns>The exit status of kvctl.</returns>
     /// <exception cref="KvException">A watch has ended, and so has the command.</exception>
-    public async Task<int> RunAsync(Variables variables, TimeSpan stopTimeout)
+    public async Task<int> RunAsync(TimeSpan stopTimeout)
     {
         while (true)
         {
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
             using var ended = new CancellationTokenSource();
-            var changing = AwaitChangeAsync(variables, stop, ended.Token);
             var options = new ChildOptions { Variables = variables, Stop = stop.Token, StopTimeout = stopTimeout };
+            var changing = AwaitChangeAsync(variables, stop, ended.Token);
             ChildExit exit;
             try
             {
@@ -51,7 +52,8 @@ internal sealed class Restarter(
             context.Interrupted.ThrowIfCancellationRequested();
 
             // The records may have changed again while the command stopped.
-            variables = Latest(out _);
+            await UpdateAsync(context.Interrupted);
+            context.Interrupted.ThrowIfCancellationRequested();
         }
     }
 
@@ -63,11 +65,12 @@ internal sealed class Restarter(
         watches.ShowProgress(running);
         while (await watches.AwaitChangeAsync(ended))
         {
-            var latest = Latest(out var problem);
+            var problem = await UpdateAsync(ended);
+            if (ended.IsCancellationRequested) break;
             if (problem is not null) Say(problem);
             else watches.ShowProgress(running);
-            if (latest.SequenceEqual(current)) continue;
-            var names = latest.Except(current).Concat(current.Except(latest)).Select(variable => variable.Name);
+            if (variables.SequenceEqual(current)) continue;
+            var names = variables.Except(current).Concat(current.Except(variables)).Select(variable => variable.Name);
             Say($"restarting {_name}; changed: {EscapedText.Shortened(string.Join(", ", names.Distinct()))}");
             await stop.CancelAsync();
             return true;
@@ -77,10 +80,11 @@ internal sealed class Restarter(
         return false;
     }
 
-    /// <param name="problem">Why some or all variables are the old ones, or null.</param>
-    private Variables Latest(out string? problem)
+    /// <summary>Accepts the latest records, unless they are refused or their decryption is cancelled.</summary>
+    /// <returns>Why some or all variables are the old ones, or null.</returns>
+    private async Task<string?> UpdateAsync(CancellationToken cancellation)
     {
-        problem = null;
+        string? problem = null;
         var latest = environment.Prefixes
             .Zip(watches.Followers, (prefix, follower) => environment.Select(prefix, follower.Records.Values))
             .ToArray();
@@ -95,14 +99,17 @@ internal sealed class Restarter(
 
         try
         {
-            var variables = environment.Of(latest);
+            variables = await environment.OfAsync(latest, cancellation);
             records = latest;
-            return variables;
+            return problem;
         }
         catch (KvException refusal)
         {
-            problem = $"{_name} keeps its old variables: {ServiceStatus.Text(refusal)}";
-            return environment.Of(records);
+            return $"{_name} keeps its old variables: {ServiceStatus.Text(refusal)}";
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
         }
     }
 

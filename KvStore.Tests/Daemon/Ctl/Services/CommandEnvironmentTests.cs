@@ -58,7 +58,8 @@ internal sealed class CommandEnvironmentTests
             .Message.ShouldContain(reason);
 
     private static List<(string Name, string Value)> Of(IEnumerable<ScanRecord> records, bool mapsNames = false) =>
-        new CommandEnvironment(["env/"u8.ToArray()], ["HOME"], mapsNames).Of([records]);
+        new CommandEnvironment(["env/"u8.ToArray()], ["HOME"], mapsNames)
+            .OfAsync([records], CancellationToken.None).GetAwaiter().GetResult();
 
     private static ScanRecord Record(string name, string value) => new(Encoding.UTF8.GetBytes($"env/{name}"), Encoding.UTF8.GetBytes(value), default, null);
 }

@@ -1,0 +1,87 @@
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Systemd.SystemdCluster;
+
+namespace KvStore.Tests.Systemd;
+
+/// <summary>The recipe of docs/how-to/store-secrets.md under a real systemd.</summary>
+[TestFixture]
+[NonParallelizable]
+[Slow]
+internal sealed class SecretRotationTests
+{
+    private const string Units = "/etc/systemd/system";
+
+    /// <summary>A plain value, which shows that the search finds what a place contains.</summary>
+    private const string Plain = "Zq7PlainValue";
+
+    private static readonly string[] s_passwords = ["Xk4FirstPassword", "Wj9SecondPassword"];
+
+    private static readonly string[] s_placesOfValues =
+    [
+        "find /var/lib/kvd -type f -exec cat {} + | tr -d '\\0'",
+        "kvctl snapshot save /root/backup > /dev/null; cat /root/backup",
+        "kvctl history show --prefix {shop}/ --json",
+        "curl -fsS --cacert /root/ca.pem -H \"Authorization: Bearer $(cat /root/bearer)\" -g "
+            + "'https://host1:7402/v1/keys?prefix={shop}/'",
+    ];
+
+    private static readonly string[] s_otherPlaces =
+    [
+        "journalctl --no-pager --output export",
+        "curl -fsS http://127.0.0.1:7401/ http://127.0.0.1:7401/status.json http://127.0.0.1:7401/metrics",
+        "cat /proc/[0-9]*/cmdline || true",
+        "systemctl show shop",
+        "find /tmp /var/tmp /run /root/config -type f -exec cat {} + || true",
+    ];
+
+    private readonly HowTo _page = new("store-secrets.md");
+
+    [Test]
+    public void A_service_restarts_with_its_rotated_password_which_is_readable_nowhere_else()
+    {
+        if (BlockedReason() is { } reason) Assert.Ignore(reason);
+        if (!SystemTool.Exists("age")) Assert.Ignore("age is not installed");
+        using var cluster = new SystemdCluster();
+        cluster.Form();
+        var host = cluster.Hosts[0];
+        Install(host);
+
+        Store(host, s_passwords[0]);
+        host.Run("systemctl start shop");
+        Await("the service starts", () => host.Run("cat /var/log/shop") == s_passwords[0]);
+        Store(host, s_passwords[1]);
+        Await("the service restarts", () => host.Run("cat /var/log/shop") == string.Join('\n', s_passwords));
+        host.Run("systemctl show --property NRestarts --value shop").ShouldBe("0");
+
+        foreach (var place in s_placesOfValues.Concat(s_otherPlaces))
+        {
+            var content = host.Run(place);
+            content.ShouldNotBeEmpty(place);
+            s_passwords.Where(content.Contains).ShouldBeEmpty(place);
+            content.Contains(Plain).ShouldBe(s_placesOfValues.Contains(place), place);
+        }
+    }
+
+    private void Install(SystemdHost host)
+    {
+        host.Run("echo KVD_API__LISTEN=0.0.0.0:7402 | install -D /dev/stdin /etc/default/kvd; systemctl restart kvd");
+        Await("all nodes are up", () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")));
+        host.Run($"kvctl history enable {{shop}}/; kvctl put {{shop}}/env/PLAIN {Plain}");
+        host.Run("kvctl cluster ca > /root/ca.pem");
+        host.Run(@"kvctl token create page --role read | sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");
+        var token = host.Run("kvctl token create shop --role read --prefix {shop}/env/");
+        host.Install("/etc/kvd/tokens/shop", token, "600");
+        host.Run($"cd /root\n{_page["identity.sh"]}");
+        host.Install($"{Units}/shop.service", new HowTo("configure-a-service.md")["shop.service"]);
+        host.Install($"{Units}/shop.service.d/age.conf", _page["shop.service.d/age.conf"]);
+        host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
+        host.Install("/usr/bin/shop", "#!/bin/sh\necho \"$DB_PASSWORD\" >> /var/log/shop\nexec sleep infinity", "755");
+        host.Install("/var/log/shop", "", "666");
+    }
+
+    private void Store(SystemdHost host, string password) =>
+        host.Run($"cd /root\n{_page["password.sh"]}", $"{password}\n");
+}
