@@ -19,6 +19,10 @@ internal sealed class SyncCommand : CtlCommand
     private readonly Option<bool> _check = Parameters.Flag("--check", "as --plan, but exit with 10 if anything differs");
     private readonly Option<string[]> _exclude =
         Parameters.Repeated("--exclude", "PATTERN", "for a directory: neither store nor prune what matches, such as '*.swp' or /drafts/");
+    private readonly Option<bool> _tracked =
+        Parameters.Flag("--tracked", "for a directory in a git work tree: take only the files that git tracks");
+    private readonly Option<bool> _strict = Parameters.Flag(
+        "--strict", "write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets");
     private readonly PlanOptions _plan = new();
 
     private readonly Option<string?> _format = Parameters.Word<string?>(
@@ -30,7 +34,7 @@ internal sealed class SyncCommand : CtlCommand
         Arguments.Add(_source);
         Arguments.Add(_prefix);
         _format.CompletionSources.Add("env", "dotenv");
-        AddOptions(_prune, _exclude, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes);
+        AddOptions(_prune, _exclude, _tracked, _strict, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes);
     }
 
     public override string Details =>
@@ -50,6 +54,8 @@ internal sealed class SyncCommand : CtlCommand
         {
             Format = parse.GetValue(_format),
             Trims = parse.GetValue(_trim),
+            IsStrict = parse.GetValue(_strict),
+            TakesOnlyTracked = parse.GetValue(_tracked),
             Patterns = parse.GetValue(_exclude) ?? [],
         };
         var wanted = await source.LoadAsync();

@@ -13,11 +13,19 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>The directory or the environment file of `sync`: its records, and the keys that it cannot speak for.</summary>
 internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
 {
+    private const int ShownDoubts = 20;
+
     private FolderRecords? _folder;
+    private int _doubts;
 
     public required string? Format { get; init; }
 
     public required bool Trims { get; init; }
+
+    /// <summary>Whether a doubt about the source refuses it.</summary>
+    public required bool IsStrict { get; init; }
+
+    public required bool TakesOnlyTracked { get; init; }
 
     /// <summary>The patterns of --exclude.</summary>
     public required string[] Patterns { get; init; }
@@ -25,14 +33,28 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     /// <summary>Whether the loaded source has anything but placeholders.</summary>
     public bool HasContent { get; private set; }
 
+    private string? FolderOption => this switch
+    {
+        { Trims: true } => "--trim",
+        { TakesOnlyTracked: true } => "--tracked",
+        { Patterns.Length: > 0 } => "--exclude",
+        _ => null,
+    };
+
     public async Task<IReadOnlyCollection<WriteOperation>> LoadAsync()
     {
         var isFolder = path != "-" && Directory.Exists(path);
         if (isFolder && Format is not null) throw new UsageException($"--format is for a file, but '{path}' is a directory");
-        if (!isFolder && (Trims || Patterns.Length > 0))
-            throw new UsageException($"{(Trims ? "--trim" : "--exclude")} is for a directory, but '{path}' is none");
+        if (!isFolder && FolderOption is { } option)
+            throw new UsageException($"{option} is for a directory, but '{path}' is none");
         if (Patterns.Contains("")) throw new UsageException("--exclude is empty: give a pattern");
-        return isFolder ? LoadFolder() : await LoadFileAsync();
+        var puts = await (isFolder ? LoadFolderAsync() : LoadFileAsync());
+        if (isFolder && _doubts > ShownDoubts) context.Say($"kvctl: further doubtful files: {_doubts - ShownDoubts}");
+        if (!IsStrict || _doubts == 0) return puts;
+        throw new KvException(KvError.BadFile, "--strict refuses a source with warnings, so nothing was written")
+        {
+            Advice = "correct what they name, or leave out --strict",
+        };
     }
 
     /// <summary>Keeps the excluded keys out of a prune.</summary>
@@ -50,7 +72,7 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
                 "run 'git submodule update --init --recursive'. If its keys should go, remove the directory");
         }
 
-        var index = names.Count == 0 ? null : await GitIndex.ReadAsync(path, context.Interrupted);
+        var index = names.Count == 0 ? null : _folder.Tracked ?? await IndexIfAnyAsync();
         if (index is not null && names.Find(index.NotCheckedOut.Contains) is { } missing)
             throw Incomplete("a sparse checkout lacks files that git tracks", missing, "run 'git sparse-checkout disable', or use --exclude");
     }
@@ -64,9 +86,43 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         Advice = advice,
     };
 
-    private IReadOnlyCollection<WriteOperation> LoadFolder()
+    private async Task<GitIndex?> IndexIfAnyAsync()
     {
-        _folder = new FolderRecords(path, prefix, context.Interrupted) { Trims = Trims, Excluded = new PathPatterns(Patterns), Warn = Warn };
+        try
+        {
+            return await GitIndex.ReadAsync(path, withSubmodules: false, context.Interrupted);
+        }
+        catch (IOException)
+        {
+            return null;
+        }
+    }
+
+    private async Task<GitIndex> TrackedAsync()
+    {
+        try
+        {
+            var index = await GitIndex.ReadAsync(path, withSubmodules: true, context.Interrupted);
+            return index.Files.Count > 0 ? index : throw new IOException("git tracks no file there");
+        }
+        catch (IOException failure)
+        {
+            throw new KvException(KvError.BadFile, $"--tracked cannot use '{path}': {failure.Message}")
+            {
+                Advice = "nothing was written. It needs git, and a work tree in which 'git add' has added the files",
+            };
+        }
+    }
+
+    private async Task<IReadOnlyCollection<WriteOperation>> LoadFolderAsync()
+    {
+        _folder = new FolderRecords(path, prefix, context.Interrupted)
+        {
+            Trims = Trims,
+            Excluded = new PathPatterns(Patterns),
+            Tracked = TakesOnlyTracked ? await TrackedAsync() : null,
+            Warn = Warn,
+        };
         try
         {
             var puts = _folder.Load().Puts;
@@ -95,5 +151,9 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         }
     }
 
-    private void Warn(string doubt) => context.Say($"kvctl: {doubt}");
+    private void Warn(string doubt)
+    {
+        _doubts++;
+        if (_folder is null || _doubts <= ShownDoubts) context.Say($"kvctl: {doubt}");
+    }
 }

@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using System.Text.Unicode;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -22,6 +23,9 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     public bool Trims { get; init; }
 
     public required PathPatterns Excluded { get; init; }
+
+    /// <summary>With an index, the source has only the files that git tracks.</summary>
+    public GitIndex? Tracked { get; init; }
 
     /// <summary>Gets each doubt about a file that is stored anyway.</summary>
     public required Action<string> Warn { get; init; }
@@ -63,6 +67,8 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
             var folder = real.TrimEnd('/') + '/';
             if (_open is [var root, ..] && (!folder.StartsWith(root, StringComparison.Ordinal) || folder[root.Length..].Split('/').Contains(Skipped)))
                 throw new IOException($"it is a link to '{real}', outside the synchronised files. Replace it by a copy, or delete it");
+            if (name.Length > 0 && !IsTaken(real))
+                throw new IOException($"it is a link to '{real}', which git does not track. Add that to git");
             if (Directory.Exists(real)) AddDirectory(name, folder);
             else AddFile(name, real);
         }
@@ -83,9 +89,15 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
 
         // Kubernetes keeps the files of a volume in a dated directory, and links their names into it through ..data.
         if (new FileInfo(Path.Join(real, "..data")).LinkTarget is not null) entries.RemoveAll(entry => entry.StartsWith("..", StringComparison.Ordinal));
-        foreach (var entry in entries.Order(StringComparer.Ordinal)) Visit(Path.Join(name, entry));
+        var taken = entries.FindAll(entry => IsTaken(real + entry));
+        if (taken.Count == 0 && entries.Count > 0 && Tracked?.Files.Contains(name) == true)
+            throw new IOException("git omits this submodule's files. Run 'git submodule update --init --recursive'");
+        foreach (var entry in taken.Order(StringComparer.Ordinal)) Visit(Path.Join(name, entry));
         _open.Remove(real);
     }
+
+    /// <param name="real">A path below the root, with no link before its last name.</param>
+    private bool IsTaken(string real) => Tracked is null || Tracked.Has(Path.GetRelativePath(_open[0], real));
 
     private void AddFile(string name, string real)
     {
@@ -94,20 +106,9 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (key.Length > Limits.KeyBytes) throw new IOException($"its key would have more than {Limits.KeyBytes} bytes. Shorten its path");
         if (new FileInfo(real).Length > Limits.ValueBytes) throw new IOException($"a value has at most {Limits.ValueBytes >> 20} MiB. Move it away");
         ReadOnlyMemory<byte> value = InputFile.ReadBytes(real);
-        if (value.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
-            Warn($"'{Path.Join(directory, name)}' is a pointer of Git LFS, not the file itself: run 'git lfs pull'");
-        if (Trims && value.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
-            Warn($"'{Path.Join(directory, name)}' is UTF-16, and is not trimmed: save it as UTF-8");
+        if (FileDoubts.Of(name, value, Trims) is { } doubt)
+            Warn($"'{KeyText.Display(Encoding.UTF8.GetBytes(Path.Join(directory, name)))}' {doubt}");
         HasContent |= Path.GetFileName(name) is not (".gitkeep" or ".keep" or ".gitignore");
-        _wanted.Add(new WriteOperation(WriteKind.Put, key, Trims ? Trimmed(value) : value));
-    }
-
-    /// <summary>Returns any other file than one line of text unchanged.</summary>
-    private static ReadOnlyMemory<byte> Trimmed(ReadOnlyMemory<byte> file)
-    {
-        var line = file[(file.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0)..];
-        if (line.Span.EndsWith("\n"u8)) line = line[..^(line.Span.EndsWith("\r\n"u8) ? 2 : 1)];
-        var hasControls = line.Span.ContainsAnyInRange<byte>(0, 8) || line.Span.ContainsAnyInRange<byte>(10, 31);
-        return hasControls || !Utf8.IsValid(line.Span) ? file : line;
+        _wanted.Add(new WriteOperation(WriteKind.Put, key, Trims ? SingleLine.Trimmed(value) : value));
     }
 }

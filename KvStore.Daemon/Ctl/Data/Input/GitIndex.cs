@@ -1,33 +1,49 @@
-using System.ComponentModel;
-using System.Diagnostics;
+using System.Text;
+using KvStore.Daemon.Ctl.Framework.Children;
 
 namespace KvStore.Daemon.Ctl.Data.Input;
 
 /// <summary>The files that git tracks below a directory, by their relative paths.</summary>
-/// <param name="NotCheckedOut">Those that a sparse checkout leaves out.</param>
-internal sealed record GitIndex(HashSet<string> NotCheckedOut)
+internal sealed class GitIndex
 {
-    /// <summary>Returns null if the directory is in no work tree, or git is missing or refuses it.</summary>
-    public static async Task<GitIndex?> ReadAsync(string directory, CancellationToken cancellation)
+    /// <summary>In a hook, these would make git take the directory for the root of its work tree.</summary>
+    private static readonly string[] s_hookVariables = ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"];
+
+    private readonly HashSet<string> _folders = ["."];
+
+    /// <summary>It also has links, and the directories of submodules.</summary>
+    public HashSet<string> Files { get; } = [];
+
+    /// <summary>Those that a sparse checkout leaves out.</summary>
+    public HashSet<string> NotCheckedOut { get; } = [];
+
+    /// <exception cref="IOException">The directory is in no work tree, or git is missing or refuses it.</exception>
+    public static async Task<GitIndex> ReadAsync(string directory, bool withSubmodules, CancellationToken cancellation)
     {
+        var git = PipedProgram.Find("git") ?? throw new IOException("git is not in PATH");
+        git = git with { Unset = s_hookVariables };
+
         // The repository's configuration could name a program for the file system monitor.
-        var start = new ProcessStartInfo("git", ["-c", "core.fsmonitor=false", "-C", directory, "ls-files", "-t", "-z"])
+        string[] list = ["-c", "core.fsmonitor=false", "-C", directory, "ls-files", "-t", "-z"];
+        var index = new GitIndex();
+        index.Add(await git.RunAsync(list, default, cancellation));
+
+        // This list alone would lack a submodule that is not checked out.
+        if (withSubmodules) index.Add(await git.RunAsync([.. list, "--recurse-submodules"], default, cancellation));
+        return index;
+    }
+
+    /// <summary>Whether git tracks this file, or a file below this directory.</summary>
+    public bool Has(string path) => Files.Contains(path) || _folders.Contains(path);
+
+    private void Add(byte[] list)
+    {
+        foreach (var entry in Encoding.UTF8.GetString(list).Split('\0', StringSplitOptions.RemoveEmptyEntries))
         {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        try
-        {
-            using var git = Process.Start(start)!;
-            var output = await Task.WhenAll(git.StandardOutput.ReadToEndAsync(cancellation), git.StandardError.ReadToEndAsync(cancellation));
-            await git.WaitForExitAsync(cancellation);
-            var entries = output[0].Split('\0', StringSplitOptions.RemoveEmptyEntries);
-            return git.ExitCode != 0 ? null : new GitIndex([.. entries.Where(entry => entry[0] == 'S').Select(entry => entry[2..])]);
-        }
-        catch (Win32Exception)
-        {
-            return null;
+            var path = entry[2..];
+            Files.Add(path);
+            if (entry[0] == 'S') NotCheckedOut.Add(path);
+            while (path.LastIndexOf('/') is > 0 and var end) _folders.Add(path = path[..end]);
         }
     }
 }

@@ -8,6 +8,10 @@ namespace KvStore.Tests.Daemon.Ctl.History;
 [Parallelizable]
 internal sealed class SourceInputTests
 {
+    private const string Submodule = "git init -q shared; printf 31 > shared/timeout; git -C shared add .; "
+        + "git -C shared -c user.name=test -c user.email=test@example.com commit -qm first; "
+        + "git submodule -q add \"$PWD/shared\" shared";
+
     private UndoScene _scene = null!;
     private string _folder = null!;
     private string _prefix = null!;
@@ -108,6 +112,71 @@ internal sealed class SourceInputTests
 
         Sh("rm .#port; echo 'version https://git-lfs.github.com/spec/v1' > model");
         (await SyncAsync("--plan")).Error.ShouldContain("model' is a pointer of Git LFS");
+    }
+
+    [Test]
+    public async Task Doubtful_files_are_stored_with_a_warning_unless_strict_refuses_them()
+    {
+        _scene.Put(_prefix + "old", "1");
+        Sh(@"printf '{\n""a"": 1\n""b"": 2}' > limits.json; printf hunter2 > .env.local");
+        Sh("touch .flags.yaml.swp port");
+        var refused = await SyncAsync("--strict", "--prune");
+        (refused.Code, refused.Out).ShouldBe((1, ""));
+        refused.Error.ShouldMatch("(?s)local' .*secrets.*swp' .*leftover.*json' is not JSON.*line 3");
+        refused.Error.ShouldNotContain("hunter2");
+        (await StoredAsync()).ShouldBe(["old=1"]);
+
+        (await SyncAsync("--strict", "--exclude", ".*", "--exclude", "*.json")).Code.ShouldBe(0);
+        var warned = await SyncAsync();
+        warned.Code.ShouldBe(0);
+        refused.Error.ShouldStartWith(warned.Error);
+        (await _scene.RunAsync("scan", _prefix, "--quorum", "--count")).Out.ShouldBe("5\n");
+    }
+
+    [Test]
+    public async Task Many_doubtful_files_are_counted()
+    {
+        Sh("for i in $(seq 25); do : > $i~; done");
+        var lines = (await SyncAsync("--plan")).Error.TrimEnd().Split('\n');
+        (lines.Length, lines[^1]).ShouldBe((21, "kvctl: further doubtful files: 5"));
+    }
+
+    [Test]
+    public async Task Strict_refuses_a_doubtful_line_of_an_env_file()
+    {
+        Sh("echo 'A=$HOME' > env");
+        var run = await _scene.RunAsync("sync", Path.Combine(_folder, "env"), _prefix, "--strict");
+        run.Error.ShouldContain("--strict refuses");
+        (await StoredAsync()).ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task Tracked_takes_the_files_of_git_and_its_submodules_and_prunes_the_others()
+    {
+        _scene.Put(_prefix + ".env.local", "secret");
+        Sh($"""
+            git init -q; mkdir -p config/a config/drafts; cd config; {Submodule}
+            printf 80 > a/größe; ln -s a b; git add .
+            printf 81 > a/größe; touch .env.local a/new drafts/x shared/new; mkfifo pipe
+            """);
+        var run = await _scene.RunAsync("sync", $"{_folder}/config", _prefix, "--tracked", "--strict", "--prune");
+        (run.Code, run.Error).ShouldBe((0, ""));
+        (await StoredAsync()).ShouldBe(["a/größe=81", "b/größe=81", "shared/timeout=31"]);
+    }
+
+    [TestCase(":", "not a git repository")]
+    [TestCase("git init -q", "git tracks no file")]
+    [TestCase("git init -q; : > .env; ln -s .env link; git add port link", "which git does not track")]
+    [TestCase($"git init -q; {Submodule}; git add .; rm -rf shared; mkdir shared", "submodule update --init")]
+    [TestCase($"git init -q; {Submodule}; git add .; git config submodule.shared.active false", "submodule update")]
+    public async Task Tracked_writes_nothing_if_git_does_not_list_the_files(string script, string advice)
+    {
+        _scene.Put(_prefix + "shared/timeout", "30");
+        Sh($"echo 80 > port; {script}");
+        var run = await SyncAsync("--tracked", "--prune");
+        run.Code.ShouldBe(1);
+        run.Error.ShouldContain(advice);
+        (await StoredAsync()).ShouldBe(["shared/timeout=30"]);
     }
 
     [TestCase("import", "# shop\nexport PORT=8080\n", "--format env")]
