@@ -38,6 +38,7 @@ _kvctl() {
         --at-least) return ;;
         --at) return ;;
         --default) return ;;
+        --age-identity) return ;;
         --prefix) _kvctl_offer keys; return ;;
         --min) return ;;
         --max) return ;;
@@ -92,7 +93,7 @@ _kvctl() {
     case "$path" in
         '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top du leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --age-identity --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --yes --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'add') asks=keys words='--min --max --ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -100,7 +101,7 @@ _kvctl() {
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'sync') words='--prune --exclude --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -114,7 +115,7 @@ _kvctl() {
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'exec') words='--env --map-names --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

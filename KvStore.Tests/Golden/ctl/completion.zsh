@@ -30,6 +30,7 @@ _kvctl() {
         --at-least) return ;;
         --at) return ;;
         --default) return ;;
+        --age-identity) return ;;
         --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --min) return ;;
         --max) return ;;
@@ -160,6 +161,7 @@ _kvctl() {
             '--at:read from the key'\''s history, at a time, an age or a revision; under {etcd} also at an etcd revision. Implies --quorum'
             '--default:print this for a key that does not exist, and succeed; a failed read still fails'
             '--raw:print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal'
+            '--age-identity:decrypt the values that are encrypted with age, with this identity file'
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
@@ -293,6 +295,8 @@ _kvctl() {
         'sync') offers=(
             '--prune:also delete the keys under PREFIX that SOURCE lacks'
             '--exclude:for a directory\: neither store nor prune what matches, such as '\''*.swp'\'' or /drafts/; may be repeated'
+            '--tracked:for a directory in a git work tree\: take only the files that git tracks'
+            '--strict:write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets'
             '--trim:for a directory\: remove the line break from each text file of one line'
             '--plan:only list the keys that would be written and deleted'
             '--check:as --plan, but exit with 10 if anything differs'
@@ -459,6 +463,7 @@ _kvctl() {
             '--env:required\: each key with this prefix becomes a variable, and a later prefix wins; may be repeated'
             '--map-names:write variable names in upper case, with _ for punctuation\: db-host becomes DB_HOST'
             '--allow:accept this reserved name, such as PATH or LD_LIBRARY_PATH; may be repeated'
+            '--age-identity:decrypt the values that are encrypted with age, with this identity file'
             '--wait:give up if the cluster is unavailable for this long; 0 tries once (default\: no limit)'
             '--restart-on-change:run CMD as a child, and restart it when the variables have changed'
             '--settle:restart CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
