@@ -9,12 +9,11 @@ internal static class PolicyChange
     public static ChangeResult Enable(Topology topology, ChangeRequest.EnableHistory change)
     {
         Transition.RequireLevel(topology, FeatureLevel.Retention, "key histories");
+        if (change.Prefix.IsEmpty) Transition.RequireLevel(topology, FeatureLevel.Sites, "histories of all keys");
+        else if (change.IsManual) throw new ChangeRefusedException("a history of only manual changes covers all keys");
         var old = Array.Find(topology.Histories.All, policy => policy.HasPrefix(change.Prefix.Span));
-        var policy = new HistoryPolicy(
-            change.Prefix,
-            change.Keep != 0 ? change.Keep : old?.Keep ?? HistoryPolicy.DefaultKeep,
-            change.ForMs != 0 ? change.ForMs : old?.ForMs ?? HistoryPolicy.DefaultForMs);
-        if (policy.Prefix.Length is 0 or > Limits.KeyBytes) throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes");
+        var policy = change.ResultAfter(old);
+        if (policy.Prefix.Length > Limits.KeyBytes) throw new ChangeRefusedException($"a prefix has at most {Limits.KeyBytes} bytes");
         if (policy.Keep is < 2 or > HistoryPolicy.MaxKeep || policy.ForMs is < HistoryPolicy.MinForMs or > HistoryPolicy.MaxForMs)
             throw new ChangeRefusedException($"a history keeps 2 to {HistoryPolicy.MaxKeep} changes, for a second to 100 years");
         if (old is null && topology.Histories.All.Length == HistoryPolicies.MaxCount)

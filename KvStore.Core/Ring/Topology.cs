@@ -145,7 +145,8 @@ public sealed class Topology
         Form(clusterId, partitionCount, members, Layout.None, isSecured, level ?? FeatureLevel.Newest);
 
     internal static Topology Form(
-        UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, Layout layout, bool isSecured, FeatureLevel level)
+        UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, Layout layout, bool isSecured, FeatureLevel level,
+        HistoryPolicy? history = null)
     {
         var teams = level.Number >= FeatureLevel.Sites
             ? Teams.Form(members, partitionCount, layout, previous: null)
@@ -155,6 +156,7 @@ public sealed class Topology
             Tokens = isSecured ? [] : null,
             Level = level,
             Layout = teams.Layout,
+            Histories = history is null ? HistoryPolicies.None : new([history]),
         };
     }
 

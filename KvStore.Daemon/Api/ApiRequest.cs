@@ -39,7 +39,10 @@ internal sealed class ApiRequest : IDisposable
         RefuseUndeclared();
         Subject = route.HasKey ? KeyOf(exchange.Path[route.Stem.Length..]) : null;
         Principal = principal ?? new Principal(Identity.Probe, Connection.Origin);
-        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout, exchange.Trace);
+        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout, exchange.Trace)
+        {
+            IsManual = exchange.Header("Kvd-Manual") == "true",
+        };
     }
 
     public ApiContext Node { get; }

@@ -19,11 +19,17 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
 
     public KeyHistoryReader Histories => new(Topology.Level, Topology.PartitionCount, request =>
-        Send(new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode));
+        Send(new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode))
+    {
+        IncludesManual = IsManual,
+    };
+
+    /// <summary>Whether the writes are manual changes, and the reads of histories include those.</summary>
+    public bool IsManual { get; init; }
 
     bool IPollTransport.IsClosed => false;
 
-    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace);
+    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace) { IsManual = IsManual };
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
 
@@ -88,6 +94,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
             Id = 1,
             DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
             Principal = principal,
+            Author = IsManual ? principal.ManualAuthor("") : null,
             Client = connection.Address,
             Trace = trace,
         };

@@ -42,6 +42,10 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// </summary>
     public virtual bool WritesArguments => false;
 
+    /// <summary>Returns the message of its writes, which may be empty. Null if they are no manual changes.</summary>
+    /// <exception cref="UsageException">The message is too long.</exception>
+    public virtual string? ManualMessage(ParseResult parse) => null;
+
     /// <summary>Refuses two options together while parsing.</summary>
     protected void Exclusive(params Option[] options) => Validators.Add(result =>
     {

@@ -125,6 +125,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         Endpoints = settings.Endpoints,
         Credentials = settings.Credentials,
         Timeout = settings.Timeout,
+        ManualMessage = settings.ManualMessage,
         Name = $"kvctl {BuildInfo.Version}",
     };
 

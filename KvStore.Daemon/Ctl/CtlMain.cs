@@ -63,7 +63,8 @@ internal static class CtlMain
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
-            var context = new CtlContext(streams, settings with { Child = child?.Checked(streams.Environment) }, endsUnread: true, interrupted);
+            settings = settings with { Child = child?.Checked(streams.Environment), ManualMessage = command.ManualMessage(parse) };
+            var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);
             using var standby = child is null ? null : new Standby(streams.Environment);

@@ -41,8 +41,8 @@ internal static class AuditLog
     {
         ChangeRequest.Admit admit => $"create or change the token {Text(admit.Token.Name)}",
         ChangeRequest.Revoke revoke => $"revoke the token {Text(revoke.Token)}",
-        ChangeRequest.EnableHistory enable => $"enable or change the history of '{KeyText.Display(enable.Prefix.Span)}'",
-        ChangeRequest.DisableHistory disable => $"disable the history of '{KeyText.Display(disable.Prefix.Span)}'",
+        ChangeRequest.EnableHistory enable => $"enable or change the history of {KeysOf(enable.Prefix)}",
+        ChangeRequest.DisableHistory disable => $"disable the history of {KeysOf(disable.Prefix)}",
         ChangeRequest.MarkRestore mark => mark.IsRunning ? "begin a restore" : "finish the restore",
         ChangeRequest.Leave leave => $"remove {Text(leave.Node)}",
         ChangeRequest.Rebalance => "rebalance the replicas",
@@ -55,6 +55,8 @@ internal static class AuditLog
         ChangeRequest.FinalizeUpgrade => "finalize the upgrade",
         _ => null,
     };
+
+    private static string KeysOf(ReadOnlyMemory<byte> prefix) => prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix.Span)}'";
 
     private static string Text(string name) => KeyText.Display(System.Text.Encoding.UTF8.GetBytes(name));
 }

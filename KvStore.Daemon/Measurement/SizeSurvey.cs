@@ -65,6 +65,14 @@ internal sealed class SizeSurvey
         return survey;
     }
 
+    public static Task<SizeSurvey> RunAsync(
+        KvClient client, byte[] prefix, int limit, byte[]? separator, CancellationToken cancellation) => RunAsync(
+        client.KnownTopology!.Level, client.KnownTopology.PartitionCount, prefix, limit,
+        request => client.AskAsync(
+            new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Sizes, request.Encode, isRepeatable: true),
+            SizesReply.Decode, default, cancellation).AsTask(),
+        separator);
+
     private async ValueTask SumFolderAsync()
     {
         var sum = new SizeRow(_sources.Peek().Folders.Peek().Name, 0, 0, 0);

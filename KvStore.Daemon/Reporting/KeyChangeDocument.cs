@@ -11,10 +11,10 @@ internal static class KeyChangeDocument
         new Fields<(KeyHistory History, RecordedChange Change)>()
         .Add("key", Shape.Bytes, row => row.History.Key, "the key")
         .Add("change", Shape.OneOf("put", "delete", "purge", "baseline"), row => NameOf(row.Change.Kind),
-            "baseline is the record from before the history began")
+            "baseline is the record from before the history began, or after a gap in a manual one")
         .Add("time", Shape.Moment, row => row.Change.TimeMs, "when the change was made, by the cluster's clock")
         .Include(RecordFields.RevisionFields("the record, or of its deletion"), row => row.Change.Revision)
-        .Add("by", Shape.Text, row => AuthorOf(row.Change), "human-readable author")
+        .Add("by", Shape.Text, row => AuthorOf(row.History, row.Change), "human-readable author")
         .Add("token", Shape.OptionalText, row => row.Change.By.TokenName, "the author's token")
         .Add("user", Shape.OptionalText, row => UserOf(row.Change.By), "the login user, if the author was an operator")
         .Add("host", Shape.OptionalText, row => row.Change.By.Host,
@@ -31,7 +31,9 @@ internal static class KeyChangeDocument
         .Add("merged_at", Shape.OptionalMoment, row => (ulong)row.Change.MergedMs,
             "when a fast write that its node had acknowledged alone reached the log")
         .Add("time_in_doubt", Shape.Flag, row => row.Change.Doubt is not null,
-            "whether the clocks have jumped, so that the time may be wrong");
+            "whether the clocks have jumped, so that the time may be wrong")
+        .Add("only_manual", Shape.Flag, row => row.History.IsManual, "whether the history lacks the changes of programs")
+        .Add("message", Shape.OptionalText, row => row.Change.By.Message ?? "", "the author's note, from 'sync --message'");
 
     public static string NameOf(RecordedChangeKind kind) => kind switch
     {
@@ -41,7 +43,10 @@ internal static class KeyChangeDocument
         _ => "purge",
     };
 
-    public static string AuthorOf(RecordedChange change) => change.Kind == RecordedChangeKind.Baseline ? "before the history began" : change.Author;
+    public static string AuthorOf(KeyHistory history, RecordedChange change) =>
+        change.Kind != RecordedChangeKind.Baseline ? change.Author
+        : history.IsManual ? "a program (not recorded)"
+        : "before the history began";
 
     /// <summary>Returns the changes after a time, newest first. Each comes with the one before it, if the history has that.</summary>
     /// <param name="sinceMs">0 for all.</param>

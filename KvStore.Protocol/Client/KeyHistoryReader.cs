@@ -9,6 +9,9 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
 {
     public const string EnableAdvice = "an operator enables it for later changes with 'sudo kvctl history enable PREFIX'";
 
+    /// <inheritdoc cref="KeyHistoryRequest.IncludesManual"/>
+    public bool IncludesManual { get; init; }
+
     public static KvException NotEnabled(ReadOnlySpan<byte> key) =>
         new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'") { Advice = EnableAdvice };
 
@@ -27,7 +30,7 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
 
     /// <summary>Asks one partition for the policies that apply to a key or under a prefix, and for the cluster's clock.</summary>
     public Task<KeyHistoryReply> PoliciesAsync(ReadOnlyMemory<byte> prefix) => IsSupported
-        ? ask(new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) })
+        ? AskAsync(new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) })
         : Task.FromResult(new KeyHistoryReply(HistoryPolicies.None, 0, default, []));
 
     /// <summary>Reads page after page, from the request's partition and cursor on. Each comes with the request for the next, or null.</summary>
@@ -40,7 +43,7 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
         var next = !IsSupported ? null : isInOne ? first with { Partition = KeyPartition.Of(first.Prefix.Span, partitions) } : first;
         while (next is { } request)
         {
-            var page = await ask(request).ConfigureAwait(false);
+            var page = await AskAsync(request).ConfigureAwait(false);
             if (page.Policies.IsEmpty && needsPolicy) throw NotEnabled(first.Prefix.Span);
             next = !page.Next.IsEmpty ? request with { Cursor = page.Next }
                 : !isInOne && request.Partition + 1 < partitions ? first with { Partition = (ushort)(request.Partition + 1), Cursor = default }
@@ -48,4 +51,7 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
             yield return (next, page);
         }
     }
+
+    private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) =>
+        ask(request with { IncludesManual = IncludesManual && level.Number >= FeatureLevel.Sites });
 }

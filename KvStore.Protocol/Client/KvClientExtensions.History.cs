@@ -8,7 +8,7 @@ namespace KvStore.Protocol.Client;
 // The requests for the past values of keys, and who wrote them.
 public static partial class KvClientExtensions
 {
-    /// <summary>Returns the changes of a key, as of a quorum read.</summary>
+    /// <summary>Returns the changes of a key, as of a quorum read. The history of only manual changes does not count.</summary>
     /// <exception cref="KvException"><see cref="KvError.NotFound"/> if no operator has enabled the history of its prefix.</exception>
     public static ValueTask<KeyHistory> GetHistoryAsync(this KvClient client, KvBytes key, CancellationToken cancellation = default) =>
         Translate(ReadHistoryAsync(client, key.Encode(nameof(key)), cancellation), cancellation);
@@ -19,7 +19,7 @@ public static partial class KvClientExtensions
         this KvClient client, KvBytes prefix, DateTimeOffset since = default, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         var request = new KeyHistoryRequest(HistoryScope.Prefix, prefix.Encode(nameof(prefix))) { SinceMs = since.ToUnixTimeMilliseconds() };
-        var reader = await Translate(client.HistoryReaderAsync(cancellation), cancellation).ConfigureAwait(false);
+        var reader = await Translate(client.HistoryReaderAsync(cancellation, includesManual: false), cancellation).ConfigureAwait(false);
         var pages = reader.PagesAsync(request).GetAsyncEnumerator(cancellation);
         await using (pages.ConfigureAwait(false))
         {
@@ -28,15 +28,20 @@ public static partial class KvClientExtensions
         }
     }
 
-    internal static async ValueTask<KeyHistoryReader> HistoryReaderAsync(this KvClient client, CancellationToken cancellation)
+    internal static async ValueTask<KeyHistoryReader> HistoryReaderAsync(
+        this KvClient client, CancellationToken cancellation, bool includesManual = true)
     {
         var topology = client.KnownTopology is { Level.Number: >= FeatureLevel.Retention } known ? known
             : await client.Admin.TopologyAsync(cancellation: cancellation).ConfigureAwait(false);
         return new KeyHistoryReader(topology.Level, topology.PartitionCount, request => client.AskAsync(
             new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.KeyHistory, request.Encode, isRepeatable: true),
-            KeyHistoryReply.Decode, default, cancellation).AsTask());
+            KeyHistoryReply.Decode, default, cancellation).AsTask())
+        {
+            IncludesManual = includesManual,
+        };
     }
 
     private static async ValueTask<KeyHistory> ReadHistoryAsync(KvClient client, ReadOnlyMemory<byte> key, CancellationToken cancellation) =>
-        await (await client.HistoryReaderAsync(cancellation).ConfigureAwait(false)).ReadAsync(key).ConfigureAwait(false);
+        await (await client.HistoryReaderAsync(cancellation, includesManual: false).ConfigureAwait(false))
+            .ReadAsync(key).ConfigureAwait(false);
 }

@@ -79,6 +79,7 @@ internal sealed class NodeConnection : IDisposable
             Name = options.Name,
             ClusterId = options.ClusterId,
             User = options.User,
+            ManualMessage = options.ManualMessage,
             Features = compresses ? Features.AcceptsLz4 : default,
         };
         var startMs = Deadline.NowMs;

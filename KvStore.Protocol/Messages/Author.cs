@@ -31,7 +31,18 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
     /// <summary>Longer names are cut off.</summary>
     private const int MaxChars = 64;
 
+    public const int MaxMessageBytes = 200;
+
+    /// <summary>Set in the first encoded byte of a manual change's author.</summary>
+    public const byte ManualFlag = 0x80;
+
     public static Author Unknown { get; } = new(AuthorKind.Unknown, "", "");
+
+    /// <summary>Whether the client says that a person makes the change. This grants no right. It needs feature level 4.</summary>
+    public bool IsManual => Message is not null;
+
+    /// <summary>The note of a manual change, such as a commit id. It may be empty. Null for a program's change.</summary>
+    public string? Message { get; init; }
 
     /// <summary>The name of the token, or empty.</summary>
     public string TokenName => Kind == AuthorKind.Token ? Name : "";
@@ -46,14 +57,29 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         _ => "unknown",
     }));
 
-    /// <summary>u8 kind, string name, string host.</summary>
+    /// <summary>u8 kind, string name, string host, and with <see cref="ManualFlag"/> string message.</summary>
     public void Encode(ref WireWriter writer)
     {
-        writer.UInt8((byte)Kind);
+        writer.UInt8((byte)((byte)Kind | (IsManual ? ManualFlag : 0)));
         writer.String(Name.Length > MaxChars ? Name[..MaxChars] : Name);
         writer.String(Host.Length > MaxChars ? Host[..MaxChars] : Host);
+        if (Message is not null) writer.String(Message);
     }
 
-    public static Author Decode(ref WireReader reader) =>
-        new((AuthorKind)reader.ReadUInt8(), reader.ReadString(), reader.ReadString());
+    public static Author Decode(ref WireReader reader)
+    {
+        var kind = reader.ReadUInt8();
+        return new((AuthorKind)(kind & ~ManualFlag), reader.ReadString(), reader.ReadString())
+        {
+            Message = (kind & ManualFlag) == 0 ? null : reader.ReadString(),
+        };
+    }
+
+    /// <summary>Writes a <see cref="Message"/> at the end of a frame or an element, where older releases ignore it.</summary>
+    public static void AppendMessage(ref WireWriter writer, string? message)
+    {
+        if (message is not null) writer.String(message);
+    }
+
+    public static string? MessageAtEnd(ref WireReader reader) => reader.Remaining == 0 ? null : reader.ReadString();
 }

@@ -12,7 +12,8 @@ namespace KvStore.Protocol.Messages;
 /// 5 cancel: u64 operation    6 pause    7 resume    8 finish    9 retire: string name    10 relocate: string name, string address
 /// 11 forget: u16 node    12 admit: token, bytes before    13 revoke: string token    14 change secrets: u8 1 = the older one is for clients, list of bytes16
 /// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
-/// 18 enable history: bytes16 prefix, u16 keep, u64 for    19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
+/// 18 enable history: bytes16 prefix, u16 keep, u64 for, and u8 1 if it is manual
+/// 19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
 /// 21 repair: list of string name    22 return: list of string name
 /// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
@@ -84,7 +85,17 @@ public abstract record ChangeRequest
     internal sealed record MarkRestore(bool IsRunning) : ChangeRequest;
 
     /// <summary>A <see cref="HistoryPolicy"/> is added or changed. A limit of 0 stays as it is, or gets its default.</summary>
-    internal sealed record EnableHistory(ReadOnlyMemory<byte> Prefix, ushort Keep = 0, ulong ForMs = 0) : ChangeRequest;
+    internal sealed record EnableHistory(ReadOnlyMemory<byte> Prefix, ushort Keep = 0, ulong ForMs = 0, bool IsManual = false)
+        : ChangeRequest
+    {
+        /// <param name="old">The policy that the prefix has, or null.</param>
+        public HistoryPolicy ResultAfter(HistoryPolicy? old)
+        {
+            var usual = IsManual ? HistoryPolicy.Manual : new(Prefix, HistoryPolicy.DefaultKeep, HistoryPolicy.DefaultForMs);
+            if (old?.IsManual == IsManual) usual = old;
+            return new(Prefix, Keep != 0 ? Keep : usual.Keep, ForMs != 0 ? ForMs : usual.ForMs) { IsManual = IsManual };
+        }
+    }
 
     /// <summary>A <see cref="HistoryPolicy"/> is removed, if there is one.</summary>
     internal sealed record DisableHistory(ReadOnlyMemory<byte> Prefix) : ChangeRequest;
@@ -195,6 +206,7 @@ public abstract record ChangeRequest
                 writer.Bytes16(enable.Prefix.Span);
                 writer.UInt16(enable.Keep);
                 writer.UInt64(enable.ForMs);
+                if (enable.IsManual) writer.Bool(true);
                 break;
             case DisableHistory disable:
                 writer.Bytes16(disable.Prefix.Span);
@@ -242,7 +254,8 @@ public abstract record ChangeRequest
             15 => new FinalizeUpgrade(),
             16 => new CountTrial(),
             17 => new MarkRestore(reader.ReadBool()),
-            18 => new EnableHistory(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64()),
+            18 => new EnableHistory(
+                reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64(), reader.Remaining > 0 && reader.ReadBool()),
             19 => new DisableHistory(reader.ReadBytes16().ToArray()),
             20 => new ReportJump(ClockJump.Decode(ref reader)),
             21 => new Repair(ReadNames(ref reader)),

@@ -17,7 +17,7 @@ public enum ConnectionRole : byte
 /// <code>
 /// "KVD1", u8 min version, u8 max version, u8 role, u8 lane, u16 node (0 = none), u128 cluster id (0 = any),
 /// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level,
-/// string user
+/// string user, and only from a client that makes manual changes: string message
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -66,6 +66,9 @@ public sealed record Hello
     /// <summary>An operator's login user. A node believes it only from root at its local socket, or with the cluster's secret.</summary>
     internal string User { get; init; } = "";
 
+    /// <summary>The <see cref="Author.Message"/> of the connection's writes.</summary>
+    internal string? ManualMessage { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -85,6 +88,7 @@ public sealed record Hello
         writer.UInt64(RecoveredLsn);
         writer.UInt8(FeatureLevel);
         writer.String(User);
+        Author.AppendMessage(ref writer, ManualMessage);
         writer.Complete();
     }
 
@@ -118,6 +122,7 @@ public sealed record Hello
             RecoveredLsn = reader.ReadUInt64(),
             FeatureLevel = reader.ReadUInt8(),
             User = reader.ReadString(),
+            ManualMessage = Author.MessageAtEnd(ref reader),
         };
     }
 }

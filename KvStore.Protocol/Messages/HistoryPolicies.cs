@@ -28,9 +28,17 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
     /// <summary>In a partition: the log time since which each key that has changed has a history.</summary>
     public long CompleteMs { get; init; }
 
+    /// <summary>Whether it records only manual changes. Such a policy has the empty prefix, and needs feature level 4.</summary>
+    public bool IsManual { get; init; }
+
+    public (ushort Keep, ulong ForMs, bool IsManual) Rules => (Keep, ForMs, IsManual);
+
+    /// <summary>The policy of a new cluster.</summary>
+    public static HistoryPolicy Manual { get; } = new(default, DefaultKeep, 7 * 86_400_000UL) { IsManual = true };
+
     public bool HasPrefix(ReadOnlySpan<byte> prefix) => Prefix.Span.SequenceEqual(prefix);
 
-    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete.</summary>
+    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete, and u8 1 if it is manual.</summary>
     public static void Encode(ref WireWriter writer, HistoryPolicy policy)
     {
         writer.Bytes16(policy.Prefix.Span);
@@ -38,6 +46,7 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
         writer.UInt64(policy.ForMs);
         writer.UInt64(policy.SinceIndex);
         writer.UInt64((ulong)policy.CompleteMs);
+        if (policy.IsManual) writer.Bool(true);
     }
 
     public static HistoryPolicy Decode(ref WireReader reader) =>
@@ -45,6 +54,7 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
         {
             SinceIndex = reader.ReadUInt64(),
             CompleteMs = (long)reader.ReadUInt64(),
+            IsManual = reader.Remaining > 0 && reader.ReadBool(),
         };
 }
 
@@ -63,6 +73,16 @@ internal sealed record HistoryPolicies(HistoryPolicy[] All)
 
     public bool IsEmpty => All.Length == 0;
 
+    public bool HasManual => All is [{ IsManual: true }, ..];
+
+    /// <summary>Whether a policy records the changes of programs.</summary>
+    public bool HasOrdinary => All.Length > (HasManual ? 1 : 0);
+
+    /// <summary>Returns the policies that apply to a manual change, or to that of a program.</summary>
+    public HistoryPolicies For(bool isManual) => isManual || !HasManual ? this
+        : HasOrdinary ? this with { All = All[1..] }
+        : None;
+
     /// <summary>Returns the policy with the longest prefix of a key, or null. It allocates nothing.</summary>
     public HistoryPolicy? Find(ReadOnlySpan<byte> key)
     {
@@ -72,11 +92,11 @@ internal sealed record HistoryPolicies(HistoryPolicy[] All)
     }
 
     /// <summary>Whether an operation names a key with a history.</summary>
-    public bool Cover(WriteOperations operations)
+    public bool Cover(WriteOperations operations, bool isManual)
     {
-        if (IsEmpty) return false;
+        if (isManual ? IsEmpty : !HasOrdinary) return false;
         foreach (var operation in operations)
-            if (!operation.IsOnLease && Find(operation.Key) is not null) return true;
+            if (!operation.IsOnLease && Find(operation.Key) is { } policy && (isManual || !policy.IsManual)) return true;
         return false;
     }
 
@@ -92,7 +112,7 @@ internal sealed record HistoryPolicies(HistoryPolicy[] All)
 
     /// <summary>Whether both have the same prefixes and limits.</summary>
     public bool HasRulesOf(HistoryPolicies other) => All.Length == other.All.Length && All.Zip(other.All).All(pair =>
-        pair.First.HasPrefix(pair.Second.Prefix.Span) && (pair.First.Keep, pair.First.ForMs) == (pair.Second.Keep, pair.Second.ForMs));
+        pair.First.HasPrefix(pair.Second.Prefix.Span) && pair.First.Rules == pair.Second.Rules);
 
     public HistoryPolicies Without(ReadOnlyMemory<byte> prefix) =>
         this with { All = Array.FindAll(All, policy => !policy.HasPrefix(prefix.Span)) };

@@ -83,14 +83,18 @@ public sealed record RecordedChange
 
     internal bool IsLiveAt(long timeMs) => Found && !(ExpiresAtMs <= (ulong)timeMs);
 
-    /// <summary>What is stored, then u64 log time, u64 time of the merge, and u64 earliest and latest time in a doubt.</summary>
+    /// <summary>
+    /// What is stored, then u64 log time, u64 time of the merge, and u64 earliest and latest time in a doubt.
+    /// The message of a manual change moves from its author to the end, because release 0.3 cannot skip it.
+    /// </summary>
     internal static void Encode(ref WireWriter writer, RecordedChange change)
     {
-        EncodeStored(ref writer, change);
+        EncodeStored(ref writer, change with { By = change.By with { Message = null } });
         writer.UInt64((ulong)change.LogMs);
         writer.UInt64((ulong)change.MergedMs);
         writer.UInt64((ulong)(change.Doubt?.EarliestMs ?? 0));
         writer.UInt64((ulong)(change.Doubt?.LatestMs ?? 0));
+        Messages.Author.AppendMessage(ref writer, change.By.Message);
     }
 
     /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
@@ -111,7 +115,13 @@ public sealed record RecordedChange
         var change = DecodeStored(ref reader, withValue: true);
         var (logMs, mergedMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
         var (earliestMs, latestMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
-        return change with { LogMs = logMs, MergedMs = mergedMs, Doubt = latestMs == 0 ? null : (earliestMs, latestMs) };
+        return change with
+        {
+            LogMs = logMs,
+            MergedMs = mergedMs,
+            Doubt = latestMs == 0 ? null : (earliestMs, latestMs),
+            By = change.By with { Message = Messages.Author.MessageAtEnd(ref reader) },
+        };
     }
 
     internal static RecordedChange DecodeStored(ref WireReader reader, bool withValue)
@@ -152,19 +162,29 @@ public sealed record KeyHistory(ReadOnlyMemory<byte> Key, long CompleteSinceMs, 
     [JsonIgnore]
     public string KeyText => Utf8Text.OfKey(Key.Span);
 
+    /// <summary>
+    /// Whether it has only the manual changes. A baseline then also stands after each gap in which programs have
+    /// changed the key, with the record that they left.
+    /// </summary>
+    internal bool IsManual { get; init; }
+
     /// <summary>Returns the change whose record the key had at a time, or null if it had none.</summary>
     /// <param name="timeMs">Not before <see cref="CompleteSinceMs"/>.</param>
     internal RecordedChange? At(long timeMs) =>
         Changes.LastOrDefault(change => change.TimeMs <= timeMs) is { } last && last.IsLiveAt(timeMs) ? last : null;
 
-    /// <summary>bytes16 key, u64 complete since, list of changes.</summary>
+    /// <summary>bytes16 key, u64 complete since, list of changes, and u8 1 if it is manual.</summary>
     internal static void Encode(ref WireWriter writer, KeyHistory history)
     {
         writer.Bytes16(history.Key.Span);
         writer.UInt64((ulong)history.CompleteSinceMs);
         writer.List(history.Changes, RecordedChange.Encode);
+        if (history.IsManual) writer.Bool(true);
     }
 
     internal static KeyHistory Decode(ref WireReader reader) =>
-        new(reader.ReadBytes16().ToArray(), (long)reader.ReadUInt64(), reader.ReadList(RecordedChange.Decode, HistoryPolicy.MaxKeep));
+        new(reader.ReadBytes16().ToArray(), (long)reader.ReadUInt64(), reader.ReadList(RecordedChange.Decode, HistoryPolicy.MaxKeep + 1))
+        {
+            IsManual = reader.Remaining > 0 && reader.ReadBool(),
+        };
 }

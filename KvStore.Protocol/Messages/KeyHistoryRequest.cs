@@ -21,11 +21,17 @@ internal enum HistoryScope : byte
 
 /// <summary>
 /// Asks the primary of a partition for a page of key histories.
-/// <code>u16 partition, u8 scope, u8 1 = without values, u64 since, bytes16 key or prefix, bytes16 cursor</code>
+/// <code>u16 partition, u8 scope, u8 flags (1 without values, 2 with the manual policy), u64 since, bytes16 key or prefix, bytes16 cursor</code>
 /// </summary>
 internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte> Prefix)
 {
+    private const byte OmitsValuesFlag = 1;
+    private const byte ManualFlag = 2;
+
     public ushort Partition { get; init; }
+
+    /// <summary>Whether the caller knows that a manual history has gaps. For others, that policy does not exist.</summary>
+    public bool IncludesManual { get; init; }
 
     public bool OmitsValues { get; init; }
 
@@ -40,7 +46,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         var writer = new WireWriter(output);
         writer.UInt16(Partition);
         writer.UInt8((byte)Scope);
-        writer.Bool(OmitsValues);
+        writer.UInt8((byte)((OmitsValues ? OmitsValuesFlag : 0) | (IncludesManual ? ManualFlag : 0)));
         writer.UInt64((ulong)SinceMs);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Cursor.Span);
@@ -53,14 +59,21 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         var reader = new WireReader(body);
         var partition = reader.ReadUInt16();
         var scope = (HistoryScope)reader.ReadUInt8();
-        var omitsValues = reader.ReadBool();
+        var flags = reader.ReadFlags(OmitsValuesFlag | ManualFlag);
         var sinceMs = (long)reader.ReadUInt64();
         var prefix = reader.ReadBytes16().ToArray();
         var cursor = reader.ReadBytes16().ToArray();
         reader.End();
         if (scope > HistoryScope.Policies || Math.Max(prefix.Length, cursor.Length) > Limits.KeyBytes)
             throw new WireException(WireError.Malformed, "the scope is unknown, or the key or the cursor is too long");
-        return new KeyHistoryRequest(scope, prefix) { Partition = partition, OmitsValues = omitsValues, SinceMs = sinceMs, Cursor = cursor };
+        return new KeyHistoryRequest(scope, prefix)
+        {
+            Partition = partition,
+            OmitsValues = (flags & OmitsValuesFlag) != 0,
+            IncludesManual = (flags & ManualFlag) != 0,
+            SinceMs = sinceMs,
+            Cursor = cursor,
+        };
     }
 }
 
@@ -83,7 +96,7 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
     /// <summary>What the cluster's clock shows. Unlike the log time, it can go back. 0 from release 0.3.</summary>
     public long ClockMs { get; init; }
 
-    /// <summary>Only for <see cref="HistoryScope.Prefix"/>. None from release 0.3.</summary>
+    /// <summary>With <see cref="HistoryScope.Policies"/>, the limit of the whole node. None from release 0.3.</summary>
     public HistoryRoom Room { get; init; }
 
     public void Encode(IBufferWriter<byte> output)

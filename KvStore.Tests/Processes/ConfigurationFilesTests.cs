@@ -126,7 +126,7 @@ internal sealed class ConfigurationFilesTests
 
         var writer = new ConditionalBatches([Want("added"), Want("replaced"), .. plan.End(prunes: true)], partitions: 16);
         await _client.PutAsync(_prefix + changed, "theirs");
-        (await Should.ThrowAsync<KvException>(() => writer.RunAsync(_client, default))).Message.ShouldContain($"{changed}' has changed");
+        (await Should.ThrowAsync<KvException>(() => writer.RunAsync(_client, undo: null, default))).Message.ShouldContain($"{changed}' has changed");
         (await StoredAsync()).Select(record => record.ValueText).Distinct().ShouldBe(["old", "theirs"], ignoreOrder: true);
 
         WriteOperation Want(string name) => plan.Want(WriteOperation.Put(_prefix + name, "mine"))!.Value;

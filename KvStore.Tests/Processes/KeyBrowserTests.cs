@@ -278,16 +278,55 @@ public sealed class KeyBrowserTests
         await tab.ShowsAsync("#recorded .removed, #recorded .added", "- b\n", "+ <img src=x>\n");
         await tab.FitsPhonesAsync();
 
-        await tab.ClickAsync("#recorded button");
+        await tab.ClickAsync("#recorded .restore");
         await tab.ShowsAsync("#restoration .added", "+ b\n");
         await PutAsync("undo/k", "concurrent");
         await tab.ClickAsync("#confirm-restoration");
         await tab.MentionsAsync("#restoration-problem", "changed meanwhile");
         await tab.ClickAsync("#cancel-restoration");
-        await tab.ShowsAsync("#recorded button", "Restore", "Restore");
-        await tab.ClickAsync("#recorded details:last-child button");
+        await tab.ShowsAsync("#recorded .restore", "Restore", "Restore");
+        await tab.ClickAsync("#recorded details:last-child .restore");
         await tab.ClickAsync("#confirm-restoration");
         await tab.ShowsAsync("#value", "a\nb\nc\n");
+    }
+
+    [Test]
+    public async Task A_deleted_folder_returns_after_its_plan_and_what_a_program_wrote_stays()
+    {
+        foreach (var name in new[] { "a", "b", "c" }) await PutAsync($"folder/{name}", $"old {name}");
+        _cluster.Done("delete", "--prefix", "folder/");
+        await PutAsync("folder/b", "program");
+        await PutAsync("folder/d", "program");
+        await using var tab = await SignInAsync("#keys?prefix=folder/");
+        await tab.ClickAsync("#recent");
+        await tab.MentionsAsync("#folder-rows", "deleted 3 keys");
+        await tab.FitsPhonesAsync();
+
+        await tab.ClickAsync("#folder-rows button", "Undo");
+        await tab.MentionsAsync("#folder-status", "to add: 2, to replace: 0, to delete: 0, skipped: 1");
+        await PutAsync("folder/c", "concurrent");
+        await tab.ClickAsync("#confirm-rollback");
+
+        await tab.ShowsAsync("#folder-status", "Rolled back: 1 key.");
+        await tab.ShowsAsync("#folder-rows .what", "folder/c: it has changed meanwhile");
+        var records = await _client.GetManyAsync([.. "abcd".Select(name => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes($"folder/{name}"))]);
+        records.Select(record => record.ValueText).ShouldBe(["old a", "program", "concurrent", "program"]);
+    }
+
+    [Test]
+    public async Task A_secret_is_masked_until_asked_and_its_last_change_has_an_undo()
+    {
+        await PutAsync("masked/DB_PASSWORD", "first-secret");
+        _cluster.Done("put", "masked/DB_PASSWORD", "second-secret");
+        await using var tab = await SignInAsync("#keys?key=masked/DB_PASSWORD");
+        await tab.ClickAsync("#recorded .undo");
+        (await tab.EvaluateAsync<string>("document.body.textContent")).ShouldNotContain("-secret");
+        await tab.ClickAsync("#confirm-restoration");
+
+        // The page's own write is a manual change, too.
+        await tab.MentionsAsync("#recorded details:first-child .what", "Changed by writer");
+        await tab.ClickAsync("#value .reveal");
+        await tab.ShowsAsync("#value", "first-secret");
     }
 
     [Test]
@@ -326,7 +365,7 @@ public sealed class KeyBrowserTests
         await tab.ShowsAsync(Names, "gone");
 
         await tab.ClickAsync(Names, "gone");
-        await tab.ClickAsync("#recorded button");
+        await tab.ClickAsync("#recorded .restore");
         await tab.ClickAsync("#confirm-restoration");
         await tab.ShowsAsync("#value", "v");
     }

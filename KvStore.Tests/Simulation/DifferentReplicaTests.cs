@@ -21,6 +21,13 @@ internal sealed class DifferentReplicaTests
     private const string Key = "key";
 
     [Test]
+    public void A_repair_ends_although_routine_scrubs_never_pause()
+    {
+        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { ScrubIntervalMs = 1 }).Led(Second);
+        cluster.World.RunUntil(() => StatesOf(cluster).Count(state => state == RepairState.Equal) == 16, 10 * Second).ShouldBeTrue();
+    }
+
+    [Test]
     public void A_replica_that_differs_silently_is_replaced([Range(1, 3)] int seed)
     {
         using var cluster = Started((ulong)seed);

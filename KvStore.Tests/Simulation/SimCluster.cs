@@ -272,10 +272,12 @@ internal sealed class SimCluster : IDisposable
     }
 
     /// <summary>Sends a request to a node; the result is filled in when the reply comes.</summary>
-    public SimReply Send(int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default)
+    public SimReply Send(
+        int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default, Author? author = null)
     {
         var reply = new SimReply();
-        var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = World.NowNs + (timeoutMs * 1_000_000), Client = client };
+        var deadlineNs = World.NowNs + (timeoutMs * 1_000_000);
+        var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = deadlineNs, Client = client, Author = author };
         new RequestFrame { Type = type, Body = body, Context = context }.SubmitTo(this[node].Coordinator);
         return reply;
     }

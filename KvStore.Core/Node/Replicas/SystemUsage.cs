@@ -14,6 +14,14 @@ internal sealed class SystemUsage
 
     public long KeyHistoryBytes { get; set; }
 
+    /// <summary>The part of them that the manual policy has.</summary>
+    public long ManualHistoryBytes { get; set; }
+
+    public long OrdinaryHistoryBytes => KeyHistoryBytes - ManualHistoryBytes;
+
+    /// <summary>The last limit for the key histories of all partitions that this node leads.</summary>
+    public long KeyHistoryLimit { get; set; } = long.MaxValue;
+
     /// <summary>The part of them that does not count towards the limit, because it repeats older values.</summary>
     public long ReturnedBytes { get; set; }
 

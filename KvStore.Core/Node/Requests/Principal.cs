@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Requests;
@@ -44,5 +45,11 @@ public sealed record Principal(Identity Identity, string Origin, AccessToken? To
         Identity.Token => new Author(AuthorKind.Token, Token?.Name ?? "", Origin),
         Identity.Member => new Author(AuthorKind.RemoteOperator, "", Origin),
         _ => null,
+    };
+
+    /// <summary>Returns the author of a change that the caller calls manual. A message that is too long is left out.</summary>
+    internal Author ManualAuthor(string message) => (Author ?? Author.Unknown) with
+    {
+        Message = Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : "",
     };
 }

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
+using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -36,8 +37,10 @@ internal sealed class WritePlan
     /// <summary>The key of a system record never begins with a hash tag.</summary>
     public static bool IsNeededBy(ReadOnlySpan<byte> payload, HistoryPolicies policies)
     {
-        if (!policies.IsEmpty && !EntryHeader.Read(payload).IsSystem && policies.Cover(EntryOperations.Of(payload))) return true;
-        foreach (var operation in EntryOperations.Of(payload))
+        var operations = EntryOperations.Of(payload);
+        if (!policies.IsEmpty && !EntryHeader.Read(payload).IsSystem
+            && policies.Cover(operations, policies.HasManual && KeyHistoryNote.IsManual(operations))) return true;
+        foreach (var operation in operations)
             if (operation.ReadsState || EtcdKeys.Contains(operation.Key)) return true;
         return false;
     }
@@ -55,6 +58,7 @@ internal sealed class WritePlan
     {
         var header = EntryHeader.Read(payload);
         var nowMs = HybridTime.MsOf(Math.Max(store.Applied.LogTime, header.Ticks));
+        policies = KeyHistoryNote.PoliciesFor(EntryOperations.Of(payload), policies);
         var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
         plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
         var position = 0;

@@ -24,7 +24,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        AddOptions(_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.Yes, _keyBase64);
+        AddOptions(_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);

@@ -1,3 +1,4 @@
+using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -9,6 +10,8 @@ namespace KvStore.Daemon.Ctl.Data;
 internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "reapply a discarded write", "kvctl conflicts restore 17.318.0")
 {
     public override string Details => "Fails with status 4 if the key has changed since the conflict.";
+
+    public override string ManualMessage(ParseResult parse) => "";
 
     protected override async Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
     {

@@ -11,7 +11,7 @@ internal sealed class DeleteCommand : CtlCommand
 {
     private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal if PREFIX ends within a name");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal");
     private readonly WriteModeOptions _mode = new();
     private readonly KeyEncoding _keyBase64 = new("KEY and PREFIX are");
 
@@ -28,6 +28,8 @@ internal sealed class DeleteCommand : CtlCommand
     public override bool KnowsTrace => true;
 
     public override bool WritesArguments => true;
+
+    public override string ManualMessage(ParseResult parse) => "";
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -26,7 +26,7 @@ internal sealed class EditCommand : CtlCommand
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
     {
         Arguments.Add(_key);
-        AddOptions(_force, _plan.Diff);
+        AddOptions(_force, _plan.Diff, _plan.ShowSecrets);
     }
 
     private static ReadOnlySpan<byte> Blanks => " \t\r\n"u8;
@@ -34,6 +34,8 @@ internal sealed class EditCommand : CtlCommand
     public override string Details =>
         "It runs VISUAL, EDITOR or vi. The record keeps its expiry, and the presence or absence of a final line feed. "
         + "If the key changes meanwhile, or the write fails, your text stays in a private file.";
+
+    public override string ManualMessage(ParseResult parse) => "";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -78,7 +80,7 @@ internal sealed class EditCommand : CtlCommand
             if (!isForced && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
             var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
             if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
-                await new ConditionalBatches([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
+                await new ConditionalBatches([write], Limits.MinPartitions).RunAsync(client, undo: null, context.Interrupted);
             isSaved = true;
         }
         finally

@@ -45,7 +45,7 @@ internal sealed class ImportCommand : CtlCommand
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        AddOptions(_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff);
+        AddOptions(_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff, _plan.ShowSecrets);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_plan.Plan, _offset);
     }
@@ -76,7 +76,7 @@ internal sealed class ImportCommand : CtlCommand
             var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
             writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
-                History = ifAbsent ? HistoryCost.None : await HistoryCost.AskAsync(client, prefix, context.Interrupted),
+                History = ifAbsent ? HistoryCost.None : await HistoryCost.AskAsync(client, prefix, context),
             };
             await using (writer)
             {

@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -20,11 +21,17 @@ internal static class PrefixDeletion
         {
             await using var client = await context.ConnectToAllAsync();
             var partitions = client.KnownTopology!.PartitionCount;
-            var history = await HistoryCost.AskAsync(client, prefix, context.Interrupted);
-            writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted) { History = history };
+            var history = await HistoryCost.AskAsync(client, prefix, context);
+            var undo = new UndoHint(prefix, history.Reply);
+            if (undo.IsRecorded) await Confirmation.WarnAsync(context, await RiskOfAsync(client, prefix, undo, context), asks);
+            writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted)
+            {
+                History = history,
+                Undo = undo,
+            };
             await using (writer)
                 await DeleteAsync(client, prefix, mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local, writer, context);
-            context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written));
+            context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written) + undo.Text);
             if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: --prefix takes no wildcards: leave out the *");
             return ExitCode.Done;
         }
@@ -34,6 +41,20 @@ internal static class PrefixDeletion
             var code = stopped is KvException failure ? context.Fail(CtlError.Of(failure, isHalfDone), requested: mode.Name()) : ExitCode.Interrupted;
             if (isHalfDone) context.Say($"kvctl: records deleted: at least {HumanText.Count(writer!.Written)}; repeat the command to delete the rest");
             return code;
+        }
+    }
+
+    private static async Task<string?> RiskOfAsync(KvClient client, byte[] prefix, UndoHint undo, CtlContext context)
+    {
+        try
+        {
+            var sizes = await SizeSurvey.RunAsync(client, prefix, limit: 1, separator: null, context.Interrupted);
+            var largest = sizes.LargestKeys.Select(key => key.ValueBytes).DefaultIfEmpty().Max();
+            return undo.RiskOf(sizes.Total.Keys, sizes.Total.Bytes, largest, client.KnownTopology!.Members.Count);
+        }
+        catch (KvException failure) when (failure.Code != KvError.Cancelled)
+        {
+            return $"it is unknown whether the history can keep these keys: {failure.Message}";
         }
     }
 

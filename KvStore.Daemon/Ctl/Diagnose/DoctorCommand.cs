@@ -4,6 +4,8 @@ using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Diagnose;
 
@@ -22,6 +24,13 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             findings.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
             var regrouping = await LayoutDiagnosis.AskRegroupingAsync(client, cluster.Topology, context.Interrupted);
             if (regrouping is not null) findings.Add(regrouping);
+
+            if (await LacksHistoryAsync(client, cluster.Topology, context.Interrupted))
+            {
+                findings.Add(new DoctorFinding(
+                    "No key has a history, so only a backup can undo a wrong put or delete",
+                    "'sudo kvctl history enable --manual' records the changes of kvctl and the key browser for seven days."));
+            }
 
             // Only operators may see the tokens.
             if (context.Settings.Endpoints.All(NodeAddress.IsPath))
@@ -44,5 +53,19 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             : $"{seen} are healthy. This host was not checked, because kvd is not installed here";
         context.Print(DoctorDocument.Json(findings), DoctorDocument.Text(findings, summary));
         return findings.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+    }
+
+    private static async Task<bool> LacksHistoryAsync(KvClient client, TopologyReply topology, CancellationToken cancellation)
+    {
+        if (topology.Level.Number < FeatureLevel.Sites || topology.Leaders[KeyPartition.Of([], topology.PartitionCount)] == 0) return false;
+        try
+        {
+            return (await (await client.HistoryReaderAsync(cancellation)).PoliciesAsync(default)).Policies.IsEmpty;
+        }
+        catch (KvException failure) when (failure.Code != KvError.Cancelled)
+        {
+            // A token may lack the right to ask, and the other findings explain an outage.
+            return false;
+        }
     }
 }

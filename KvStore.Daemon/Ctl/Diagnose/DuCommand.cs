@@ -2,9 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Diagnose;
 
@@ -38,13 +36,9 @@ internal sealed class DuCommand : CtlCommand
     {
         var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         await using var client = await context.ConnectToAllAsync();
-        var topology = client.KnownTopology!;
-        var survey = await SizeSurvey.RunAsync(
-            topology.Level, topology.PartitionCount, prefix, (int)(parse.GetValue(_limit) ?? SizeSurvey.DefaultFolders),
-            request => client.AskAsync(
-                new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Sizes, request.Encode, isRepeatable: true), SizesReply.Decode,
-                default, context.Interrupted).AsTask(),
-            RawArguments.ToBytes(parse.GetValue(_separator)!));
+        var limit = (int)(parse.GetValue(_limit) ?? SizeSurvey.DefaultFolders);
+        var separator = RawArguments.ToBytes(parse.GetValue(_separator)!);
+        var survey = await SizeSurvey.RunAsync(client, prefix, limit, separator, context.Interrupted);
         context.Print(SizesDocument.Json(survey), SizesDocument.Text(survey));
         return ExitCode.Done;
     }

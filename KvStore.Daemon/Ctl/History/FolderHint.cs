@@ -10,9 +10,9 @@ namespace KvStore.Daemon.Ctl.History;
 internal static class FolderHint
 {
     /// <summary>Reads the history of a key.</summary>
-    /// <param name="command">The command, if it has the option --prefix.</param>
+    /// <param name="command">The command, which has the option --prefix.</param>
     /// <exception cref="KvException">The key has no changes, but keys below it have.</exception>
-    public static async Task<KeyHistory> ReadKeyAsync(KeyHistoryReader reader, byte[] key, long sinceMs, string? command)
+    public static async Task<KeyHistory> ReadKeyAsync(KeyHistoryReader reader, byte[] key, long sinceMs, string command)
     {
         KeyHistory history;
         try
@@ -29,15 +29,14 @@ internal static class FolderHint
         return history;
     }
 
-    private static async Task RefuseFolderAsync(KeyHistoryReader reader, byte[] key, string? command)
+    private static async Task RefuseFolderAsync(KeyHistoryReader reader, byte[] key, string command)
     {
         var folder = KeyPrefix.EndsWithinName(key) && key.Length < Limits.KeyBytes ? [.. key, (byte)'/'] : key;
         if (await FirstChangedAsync(reader, folder) is not { } below) return;
         var (name, prefix) = (KeyText.Display(key), KeyText.Display(folder));
         throw new KvException(KvError.NotFound, $"'{name}' is no key, but keys below it have changed, such as '{KeyText.Display(below.Span)}'")
         {
-            Advice = command is null ? $"name each key: \"kvctl history show --prefix '{prefix}'\" lists them"
-                : $"for all of them, use \"kvctl {command} --prefix '{prefix}'\"",
+            Advice = $"for all of them, use \"kvctl {command} --prefix '{prefix}'\"",
         };
     }
 

@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.History;
@@ -13,74 +14,95 @@ namespace KvStore.Daemon.Ctl.History;
 /// <summary>`history enable PREFIX`: begins to record the changes of keys, or changes the limits.</summary>
 internal sealed class HistoryEnableCommand : OrderCommand
 {
-    private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of the keys");
+    private readonly PolicyScope _scope = new("start of the keys");
 
     private readonly Option<long?> _keep =
         Parameters.Number("--keep", "N", $"the most changes of one key (default {HistoryPolicy.DefaultKeep})", 2, HistoryPolicy.MaxKeep);
 
-    private readonly Option<TimeSpan?> _for = Parameters.Duration("--for", "how long a replaced or deleted value is kept (default 30d)");
+    private readonly Option<TimeSpan?> _for = Parameters.Duration("--for", "how long a replaced or deleted value is kept (default 30d; with --manual 7d)");
 
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before a limit is lowered");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before past values are deleted");
 
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
-        Arguments.Add(_prefix);
-        AddOptions(_keep, _for, _yes);
+        Arguments.Add(_scope.Prefix);
+        AddOptions(_scope.All, _scope.Manual, _keep, _for, _yes);
     }
 
     public override string Details => "It returns when every later change is recorded. Repeat it to change a limit; the other one stays.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = ValueSource.Key(parse.GetRequiredValue(_prefix), base64: false);
-        KeyPrefix.RefuseWildcard(prefix);
-        var change = new ChangeRequest.EnableHistory(prefix, (ushort)(parse.GetValue(_keep) ?? 0), (ulong)(parse.GetValue(_for)?.TotalMilliseconds ?? 0));
+        var (prefix, isManual) = _scope.Read(parse);
+        if (prefix.Length > 0) KeyPrefix.RefuseWildcard(prefix);
+        var change = new ChangeRequest.EnableHistory(
+            prefix, (ushort)(parse.GetValue(_keep) ?? 0), (ulong)(parse.GetValue(_for)?.TotalMilliseconds ?? 0), isManual);
         if (change.ForMs is > 0 and < HistoryPolicy.MinForMs) throw new UsageException("--for must be at least 1s");
         await using var client = await context.ConnectAsync();
         var present = new HistoryPolicies([.. (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies]).Find(prefix);
         var before = present?.HasPrefix(prefix) == true ? present : null;
-        var (keep, forMs) = (change.Keep > 0 ? change.Keep : before?.Keep ?? HistoryPolicy.DefaultKeep,
-            change.ForMs > 0 ? change.ForMs : before?.ForMs ?? HistoryPolicy.DefaultForMs);
-        if (keep < present?.Keep || forMs < present?.ForMs)
-        {
-            context.Say($"kvctl: these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
-                + "The lower limit deletes past values for good");
-            if (!parse.GetValue(_yes)) await Confirmation.AskAsync(context, "Continue?");
-        }
+        if (present is not null)
+            await Confirmation.WarnAsync(context, await LossOfAsync(client, present, change.ResultAfter(before), context), !parse.GetValue(_yes));
 
         await PolicySurvey.ChangeAsync(client, change, prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
         var policy = survey.Policies.FirstOrDefault(one => one.HasPrefix(prefix)) ?? throw HistoryPoint.Refusal(
             "another operator has disabled this history meanwhile", "see 'sudo kvctl history list'");
+        var (under, kind) = (prefix.Length > 0 ? $" under '{KeyText.Display(prefix)}'" : "", isManual ? " manual" : "");
         context.Print(
-            PolicyDocument.Json(survey, changed: (before?.Keep, before?.ForMs) != (policy.Keep, policy.ForMs)),
-            $"Each key under '{KeyText.Display(prefix)}' keeps its last {policy.Keep} changes, for {DurationText.Format((long)policy.ForMs)}.\n");
+            PolicyDocument.Json(survey, changed: before?.Rules != policy.Rules),
+            $"Each key{under} keeps its last {policy.Keep}{kind} changes, for {DurationText.Format((long)policy.ForMs)}.\n");
         return ExitCode.Done;
+    }
+
+    /// <summary>Says which past values the new policy deletes, or returns null.</summary>
+    private static async Task<string?> LossOfAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
+    {
+        if (present.IsManual == next.IsManual)
+        {
+            return next.Keep >= present.Keep && next.ForMs >= present.ForMs ? null
+                : $"these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
+                + "The lower limit deletes past values for good";
+        }
+
+        var reader = await client.HistoryReaderAsync(context.Interrupted);
+        var pages = reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, next.Prefix) { OmitsValues = true });
+        var lost = await pages.SelectMany(step => step.Page.Keys.Where(
+            history => history.Changes.Count > 1 && step.Page.Policies.Find(history.Key.Span)!.HasPrefix(present.Prefix.Span)))
+            .FirstOrDefaultAsync(context.Interrupted);
+        return lost is null ? null
+            : $"the new history begins empty, which deletes past values such as those of '{KeyText.Display(lost.Key.Span)}'. "
+            + "Make a rollback first, if you need one";
     }
 }
 
 /// <summary>`history disable PREFIX`: ends the recording, and drops what was recorded.</summary>
 internal sealed class HistoryDisableCommand : OrderCommand
 {
-    private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "prefix from 'kvctl history list'");
+    private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
     private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal");
 
     public HistoryDisableCommand() : base("disable", "end the history of a prefix, and delete it", "kvctl history disable '{shop}/'")
     {
-        Arguments.Add(_prefix);
-        Options.Add(_yes);
+        Arguments.Add(_scope.Prefix);
+        AddOptions(_scope.All, _scope.Manual, _yes);
     }
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = ValueSource.Key(parse.GetRequiredValue(_prefix), base64: false);
-        var name = $"'{KeyText.Display(prefix)}'";
+        var (prefix, isManual) = _scope.Read(parse);
+        var name = PolicyScope.NameOf(prefix, isManual);
         await using var client = await context.ConnectAsync();
-        var exists = (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies.Any(one => one.HasPrefix(prefix));
-        if (exists && !parse.GetValue(_yes)) await Confirmation.AskAsync(context, $"This deletes the past values under {name}. Continue?");
-        await PolicySurvey.ChangeAsync(client, new ChangeRequest.DisableHistory(prefix), prefix, context.Settings.Timeout, context.Interrupted);
+        var exists = (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies
+            .Any(one => one.HasPrefix(prefix) && one.IsManual == isManual);
+        if (exists && !parse.GetValue(_yes)) await Confirmation.AskAsync(context, $"This deletes the past values of {name}. Continue?");
+
+        // Both policies for all keys have the empty prefix, so this would remove the other one.
+        if (exists || prefix.Length > 0)
+            await PolicySurvey.ChangeAsync(client, new ChangeRequest.DisableHistory(prefix), prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
-        var left = string.Concat(survey.Policies.Select(policy => $"The policy of '{KeyText.Display(policy.Prefix.Span)}' still applies.\n"));
+        var left = string.Concat(survey.Policies.Select(policy =>
+            $"The policy of {PolicyScope.NameOf(policy.Prefix.Span, policy.IsManual)} still applies.\n"));
         context.Print(PolicyDocument.Json(survey, exists), (exists ? $"The policy of {name} is removed.\n" : $"There is no policy of {name}.\n") + left);
         return ExitCode.Done;
     }

@@ -1,21 +1,27 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.History;
 
-/// <summary>`history purge KEY`: drops the past values of a key.</summary>
+/// <summary>`history purge`: drops the past values of a key, or of the keys with a prefix.</summary>
 internal sealed class HistoryPurgeCommand : OrderCommand
 {
-    private readonly Argument<string> _key = Parameters.Name("KEY", "key whose past values must go");
-    private readonly KeyEncoding _keyBase64 = new("KEY is");
+    private const int AtOnce = 32;
 
-    public HistoryPurgeCommand() : base("purge", "delete the past values of a key", "kvctl history purge '{shop}/env/PASSWORD'")
+    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "key whose past values must go");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "purge all keys with this prefix");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal");
+    private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
+
+    public HistoryPurgeCommand() : base("purge", "delete the past values of keys", "kvctl history purge '{shop}/env/PASSWORD'")
     {
         Arguments.Add(_key);
-        Options.Add(_keyBase64);
+        AddOptions(_prefix, _yes, _keyBase64);
     }
 
     public override string Details =>
@@ -23,30 +29,63 @@ internal sealed class HistoryPurgeCommand : OrderCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var key = _keyBase64.Key(parse, _key);
+        var (name, isKey) = _keyBase64.KeyOrPrefix(parse, _key, _prefix);
+        if (name.Length == 0) throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
+        if (isKey && parse.GetValue(_yes)) throw new UsageException("--yes needs --prefix");
+        var subject = $"{(isKey ? "" : "the keys under ")}'{KeyText.Display(name)}'";
         await using var client = await context.ConnectAsync();
         var reader = await client.HistoryReaderAsync(context.Interrupted);
-        var changes = (await FolderHint.ReadKeyAsync(reader, key, sinceMs: 0, command: null)).Changes;
-
-        // The last change has the current value, unless that has expired.
-        var past = changes.Count(change => change.Found) - (changes is [.., var last] && last.IsLiveAt((long)client.ClusterTimeMs) ? 1 : 0);
-        if (past == 0)
+        var histories = isKey ? [await FolderHint.ReadKeyAsync(reader, name, sinceMs: 0, "history purge")]
+            : await reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, name) { OmitsValues = true })
+                .SelectMany(step => step.Page.Keys).ToListAsync(context.Interrupted);
+        var nowMs = (long)client.ClusterTimeMs;
+        var purged = histories.FindAll(history => PastValuesOf(history, nowMs) > 0);
+        if (purged.Count == 0)
         {
-            throw new KvException(KvError.NotFound, $"the history of '{KeyText.Display(key)}' has no past value, so nothing was purged")
+            throw new KvException(KvError.NotFound, $"the history of {subject} has no past value, so nothing was purged")
             {
-                Advice = changes is [.., { Found: true }] ? "if the current value is the secret, change or delete it first"
+                Advice = histories.Exists(history => history.Changes is [.., { Found: true }])
+                    ? "if the current value is the secret, change or delete it first"
                     : "check its spelling with 'kvctl history show --prefix PREFIX'",
             };
         }
 
-        await client.Admin.PurgeHistoryAsync(key, context.Interrupted);
-        var history = await reader.ReadAsync(key, omitsValues: true);
-        var purge = history.Changes[0];
-        context.Print(
-            KeyChangeDocument.Json(history, purge),
-            $"Past values of '{KeyText.Display(key)}' deleted: {past}.\n"
-            + "Copies remain in backups, and for a while in the nodes' WAL and tables.\n"
-            + (purge.Found ? "Its current value stays. If that is the secret, change or delete it, and purge again.\n" : ""));
+        var past = purged.Sum(history => PastValuesOf(history, nowMs));
+        if (!isKey && !parse.GetValue(_yes))
+            await Confirmation.AskAsync(context, $"Past values to delete: {past}, of {purged.Count} keys. Continue?");
+        var output = context.ToTheEnd();
+        var staying = await PurgeAsync(client, reader, purged, output);
+        if (output.Settings.Json) return ExitCode.Done;
+        output.Print($"Past values of {subject} deleted: {past}.\n"
+            + "Copies remain in backups, and for a while in the nodes' WAL and tables.\n");
+        if (staying > 0)
+            output.Print($"{(isKey ? "Its" : "Each")} current value stays. If that is the secret, change or delete it, and purge again.\n");
         return ExitCode.Done;
+    }
+
+    /// <summary>The last change has the current value, unless that has expired.</summary>
+    private static int PastValuesOf(KeyHistory history, long nowMs) =>
+        history.Changes.Count(change => change.Found) - (history.Changes is [.., var last] && last.IsLiveAt(nowMs) ? 1 : 0);
+
+    /// <summary>Returns how many of the keys have a value. With --json, it prints each purge.</summary>
+    private static async Task<int> PurgeAsync(KvClient client, KeyHistoryReader reader, List<KeyHistory> keys, CtlContext context)
+    {
+        var staying = 0;
+        foreach (var some in keys.Chunk(AtOnce))
+        {
+            foreach (var history in await Task.WhenAll(some.Select(PurgeOneAsync)))
+            {
+                if (context.Settings.Json) context.Print(KeyChangeDocument.Json(history, history.Changes[0]));
+                if (history.Changes[0].Found) staying++;
+            }
+        }
+
+        return staying;
+
+        async Task<KeyHistory> PurgeOneAsync(KeyHistory history)
+        {
+            await client.Admin.PurgeHistoryAsync(history.Key.ToArray(), context.Interrupted);
+            return await reader.ReadAsync(history.Key, omitsValues: true);
+        }
     }
 }

@@ -1,10 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
-using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.History.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Queries;
-using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -18,41 +16,48 @@ internal sealed class HistoryShowCommand : CtlCommand
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "list the changes of all keys with this prefix");
     private readonly Option<string?> _since = Parameters.Text("--since", "TIME", "only changes after this time or age, such as 14:30 or 1h");
     private readonly Option<bool> _diff = Parameters.Flag("--diff", "show the changed lines of each value");
+    private readonly Option<bool> _showSecrets = SecretKeys.Option();
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public HistoryShowCommand() : base("show", "list who changed a key, when, and to what", "kvctl history show --prefix '{shop}/' --since 1h --diff")
     {
         Arguments.Add(_key);
-        AddOptions(_prefix, _since, _diff, _keyBase64);
+        AddOptions(_prefix, _since, _diff, _showSecrets, _keyBase64);
     }
 
     public override string Details => "The table is newest first. With --json, the changes come key by key, each key's newest first.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var (key, prefix, since) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_since));
-        if (key is null && prefix is null) throw new UsageException("give either KEY or --prefix");
-        if (key is not null && prefix is not null) throw new UsageException("give either KEY or --prefix, not both");
-        var name = key is null ? _keyBase64.Prefix(parse, prefix) : _keyBase64.Key(parse, key);
-        if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
+        var since = parse.GetValue(_since);
+        var (name, isKey) = _keyBase64.KeyOrPrefix(parse, _key, _prefix);
         if (since is not null) HistoryPoint.Check(_since.Name, since, takesRevision: false, context);
 
         await using var client = await context.ConnectAsync();
         var sinceMs = since is null ? 0 : (await HistoryPoint.OfAsync(_since.Name, since, client, name, context)).TimeMs;
         var reader = await client.HistoryReaderAsync(context.Interrupted);
-        var table = new ChangeTable { HasKeys = key is null, HasValues = !parse.GetValue(_diff) };
+        var table = new ChangeTable
+        {
+            HasKeys = !isKey,
+            HasValues = !parse.GetValue(_diff),
+            MasksSecrets = SecretKeys.AreMasked(parse.GetValue(_showSecrets), context),
+        };
+        var isManual = false;
         var completeMs = 0L;
-        if (key is not null) Add(await FolderHint.ReadKeyAsync(reader, name, sinceMs, "history show"));
+        if (isKey) Add(await FolderHint.ReadKeyAsync(reader, name, sinceMs, "history show"));
         else
         {
             await foreach (var (_, page) in reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, name) { SinceMs = sinceMs }))
             {
                 completeMs = page.Policies.All.Select(policy => policy.CompleteMs).Append(completeMs).Max();
+                isManual |= page.Policies.HasManual;
                 foreach (var history in page.Keys) Add(history);
             }
         }
 
         if (!context.Settings.Json) context.Print(table.Text(context.Streams));
+        if (isManual && !context.Settings.Json)
+            context.Say("kvctl: only manual changes are recorded here; 'sudo kvctl history enable PREFIX' also records programs");
         if (table.HasDoubt)
             context.Say("kvctl: ~ marks a time in doubt: the clocks have jumped, or its node had started alone");
         if (completeMs > sinceMs && (since is not null || !context.Settings.Json))
@@ -62,11 +67,12 @@ internal sealed class HistoryShowCommand : CtlCommand
         // Prints the changes of a key as JSON, or keeps their rows.
         void Add(KeyHistory history)
         {
+            isManual |= history.IsManual;
             completeMs = Math.Max(completeMs, history.CompleteSinceMs);
             foreach (var (change, before) in KeyChangeDocument.NewestFirst(history, sinceMs))
             {
                 var diff = parse.GetValue(_diff) ? DiffOf(history, change, before) : null;
-                if (!context.Settings.Json) table.Add(history.Key.Span, change, diff);
+                if (!context.Settings.Json) table.Add(history, change, diff);
                 else if (diff is null) context.Print(KeyChangeDocument.Json(history, change));
                 else context.Print(KeyChangeDocument.Json(history, change).Text("diff", diff));
             }

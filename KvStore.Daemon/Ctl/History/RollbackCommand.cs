@@ -25,33 +25,34 @@ internal sealed class RollbackCommand : CtlCommand
     public RollbackCommand() : base("rollback", "undo changes of keys that have a history", "kvctl rollback --prefix '{shop}/' --to 10m --plan")
     {
         Arguments.Add(_key);
-        AddOptions(_prefix, _to, _plan.Plan, _plan.Diff, _skip, _recorded, _plan.Yes, _keyBase64);
+        AddOptions(_prefix, _to, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _skip, _recorded, _plan.Yes, _keyBase64);
     }
 
     public override string Details =>
-        "It also deletes the keys that were created since. It writes nothing unless the history shows every key at that time, and "
+        "Without a policy of its own, a prefix has only the changes of kvctl and the key browser undone. "
+        + "It also deletes the keys that were created since. It writes nothing unless the history shows every key at that time, and "
         + "overwrites no key that changes meanwhile. It leaves a key whose old record has expired, or that has a lease, and then fails. "
         + "A rollback is a change itself, so a second one without --to undoes the first.";
 
+    public override string ManualMessage(ParseResult parse) => "";
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var (key, prefix, to) = (parse.GetValue(_key), parse.GetValue(_prefix), parse.GetValue(_to));
-        if (key is null && prefix is null) throw new UsageException("give either KEY or --prefix");
-        if (key is not null && prefix is not null) throw new UsageException("give either KEY or --prefix, not both");
-        if (prefix is not null && to is null) throw new UsageException("--prefix needs --to; 'kvctl history show --prefix PREFIX' lists the times");
-        if (prefix is null && parse.GetValue(_skip)) throw new UsageException($"{_skip.Name} needs --prefix");
-        if (prefix == "") throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
-        var name = _keyBase64.Key(parse, key ?? prefix!);
-        if (to is not null) HistoryPoint.Check(_to.Name, to, takesRevision: key is not null, context);
-        if (prefix is not null && !parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(name);
+        var (name, isKey) = _keyBase64.KeyOrPrefix(parse, _key, _prefix);
+        var to = parse.GetValue(_to);
+        if (!isKey && to is null) throw new UsageException("--prefix needs --to; 'kvctl history show --prefix PREFIX' lists the times");
+        if (isKey && parse.GetValue(_skip)) throw new UsageException($"{_skip.Name} needs --prefix");
+        if (name.Length == 0) throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
+        if (to is not null) HistoryPoint.Check(_to.Name, to, takesRevision: isKey, context);
         if (to is null && parse.GetValue(_recorded)) throw new UsageException($"{_recorded.Name} needs --to");
 
         await using var client = await context.ConnectAsync();
         var point = to is null ? null : await HistoryPoint.OfAsync(_to.Name, to, client, name, context);
         if (parse.GetValue(_recorded)) point = point!.AsRecorded();
         var rollback = new RollbackPlan((long)client.ClusterTimeMs) { SkipsIncomplete = parse.GetValue(_skip) };
-        await ReadAsync(await client.HistoryReaderAsync(context.Interrupted), rollback, name, isKey: key is not null, point);
-        if (key is null && KeyPrefix.OpenEndOf(name, rollback.Keys.Select(one => one.ToArray())) is { } warning) context.Say($"kvctl: {warning}");
+        await ReadAsync(await client.HistoryReaderAsync(context.Interrupted), rollback, name, isKey, point);
+        if (!isKey && KeyPrefix.OpenEndOf(name, rollback.Keys.Select(one => one.ToArray())) is { } warning) context.Say($"kvctl: {warning}");
+        if (rollback.IsManual) context.Say("kvctl: only manual changes are recorded here, so what programs have written stays");
 
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         await plan.ReadAsync(client, rollback.Keys, context);

@@ -31,6 +31,9 @@ internal sealed class RollbackPlan(long nowMs)
     /// <summary>Says why the writes may push out changes that a repeat needs. Null if they do not.</summary>
     public string? Risk { get; private set; }
 
+    /// <summary>Whether some keys under the prefix have only their manual changes recorded.</summary>
+    public bool IsManual { get; private set; }
+
     public IEnumerable<ReadOnlyMemory<byte>> Keys => _keys.Select(key => key.Key).Concat(_expired);
 
     /// <summary>Whether a prefix's rollback leaves a key as it is if its history lacks the record.</summary>
@@ -47,16 +50,18 @@ internal sealed class RollbackPlan(long nowMs)
                     $"not all keys under '{KeyText.Display(prefix)}' have a history", "give a prefix from 'kvctl history list', or a longer one");
             }
 
+            IsManual |= page.Policies.HasManual;
             if (page.Policies.All.MaxBy(policy => policy.CompleteMs) is { } latest && latest.CompleteMs > point.TimeMs)
                 _forgotten = new(latest.Prefix, HistoryPoint.TooShort(latest.Prefix.Span, latest.CompleteMs).Message);
             if (_forgotten is not null && !SkipsIncomplete)
                 throw HistoryPoint.Refusal(_forgotten.Reason, $"{HistoryPoint.UseBackup}\n  {SkipAdvice}");
             foreach (var history in page.Keys)
             {
+                if (UndoableOrSkipped(history, point) is not { } undoable) continue;
                 try
                 {
                     var isFull = history.Changes.Count >= page.Policies.Find(history.Key.Span)?.Keep;
-                    if (!TryAdd(history, point.In(history), point.FirstAfter(history), isFull))
+                    if (!TryAdd(undoable, point.In(undoable), point.FirstAfter(undoable), isFull))
                         _expired.Add(history.Key);
                 }
                 catch (KvException incomplete)
@@ -77,6 +82,7 @@ internal sealed class RollbackPlan(long nowMs)
     /// <exception cref="KvException">The history does not have the record, or that has expired.</exception>
     public void Add(KeyHistory history, HistoryPoint? point)
     {
+        history = ManualChanges.Undoable(history, point);
         var old = point is null ? BeforeLast(history) : point.In(history);
         var first = point is null ? history.Changes[^1] : point.FirstAfter(history);
         if (TryAdd(history, old, first, isFull: false)) return;
@@ -100,8 +106,21 @@ internal sealed class RollbackPlan(long nowMs)
         foreach (var key in _keys) plan.Date(key.Key.Span, key.ChangedMs);
         List<WriteOperation> writes = [.. _keys.Select(key => key.Wanted is { } put ? plan.Want(put) : null).OfType<WriteOperation>()];
         writes.AddRange(plan.End(prunes: true));
-        if (_rooms.Count > 0) Risk = RiskOf(_keys.FindAll(key => plan.ConditionOf(key.Key.Span) is not null));
+        if (_rooms.Count > 0) Risk = RiskOf(_keys.FindAll(key => key.Room >= 0 && plan.ConditionOf(key.Key.Span) is not null));
         return writes;
+    }
+
+    private KeyHistory? UndoableOrSkipped(KeyHistory history, HistoryPoint point)
+    {
+        try
+        {
+            return ManualChanges.Undoable(history, point);
+        }
+        catch (KvException overwritten)
+        {
+            _incomplete.Add(new SkippedKey(history.Key, overwritten.Message));
+            return null;
+        }
     }
 
     /// <summary>The partitions of a node share their room for deletions, so each must have room for all.</summary>
@@ -125,7 +144,7 @@ internal sealed class RollbackPlan(long nowMs)
         WriteOperation? wanted = old is null ? null
             : new WriteOperation(WriteKind.Put, history.Key, HistoryPoint.ValueOf(history, old)) { ExpiresAtMs = old.ExpiresAtMs ?? 0 };
         newest = newest is null ? null : newest with { Value = null };
-        _keys.Add(new Undone(history.Key, newest, wanted, first?.TimeMs, isFull, Room: _rooms.Count));
+        _keys.Add(new Undone(history.Key, newest, wanted, first?.TimeMs, isFull, Room: history.IsManual ? -1 : _rooms.Count));
         return true;
     }
 
@@ -144,7 +163,7 @@ internal sealed class RollbackPlan(long nowMs)
     };
 
     /// <param name="IsFull">Whether one more change pushes out the wanted record.</param>
-    /// <param name="Room">The position of its partition in the list of rooms.</param>
+    /// <param name="Room">The position of its partition in the list of rooms. -1 in a manual history.</param>
     private sealed record Undone(
         ReadOnlyMemory<byte> Key, RecordedChange? Newest, WriteOperation? Wanted, long? ChangedMs, bool IsFull,
         int Room)

@@ -5,6 +5,7 @@ const waitSeconds = 25;
 const timeoutMs = 60_000;
 const pageSize = 100;
 const searchMs = 3000;
+const changesBytes = 128 * 2 ** 20;
 
 let secret = null;
 
@@ -43,7 +44,7 @@ const request = async (path, parameters, { headers = {}, expected = [], signal, 
   try {
     response = await fetch(query ? `${path}?${query}` : path, {
       ...options,
-      headers: sent ? { ...headers, Authorization: `Bearer ${sent}` } : headers,
+      headers: { ...headers, 'Kvd-Manual': 'true', ...sent && { Authorization: `Bearer ${sent}` } },
       signal: AbortSignal.any([signal ?? [], AbortSignal.timeout(limitMs)].flat()),
       cache: 'no-store',
       redirect: 'error',
@@ -124,6 +125,20 @@ export const deleted = (prefix, cursor, signal) => collect('v1/history', { prefi
 export const history = async (key, signal) => {
   const answer = await request('v1/history/', { key }, { expected: [404], signal });
   return answer.status === 404 ? null : documentsOf(answer).map(line => ({ ...line, value: line.value && fromField(line.value) }));
+};
+
+/** All recorded changes under a prefix, each key's newest first. */
+export const changes = async (prefix, withValues, signal) => {
+  const lines = [];
+  let [cursor, bytes] = [null, 0];
+  do {
+    const answer = await request('v1/history', { prefix, cursor, keys_only: !withValues && 'true' }, { signal });
+    bytes += answer.body.byteLength;
+    if (bytes > changesBytes) throw new ApiError(413, 'These changes are too large for a browser. Open a smaller folder, or use kvctl rollback.');
+    for (const line of documentsOf(answer)) lines.push({ ...line, key: fromField(line.key), value: line.value && fromField(line.value) });
+    cursor = answer.headers.get('Kvd-Cursor');
+  } while (cursor);
+  return lines;
 };
 
 export const activity = async signal => documentsOf(await request('v1/activity', {}, { signal, limitMs: 5000 }))[0];

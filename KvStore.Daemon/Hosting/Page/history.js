@@ -1,21 +1,22 @@
 // The changes of the open key, each with its diff, and the dialog that restores one.
-import { ApiError, describeFailedWrite, history, put } from './api.js';
+import { ApiError, describeFailedWrite, history, put, remove } from './api.js';
 import { renderDiff } from './diff.js';
 import { $, make, show } from './dom.js';
 import { moment, size } from './format.js';
+import { isLiveAt, replacedBy } from './rollback.js';
+import { unlessSecret } from './secrets.js';
 import { mayWrite } from './session.js';
 import { render, visible } from './viewer.js';
 
-const verbs = { put: 'Changed', delete: 'Deleted', purge: 'History purged', baseline: 'Written' };
+const verbs = { put: 'Changed', delete: 'Deleted', purge: 'History purged' };
 
 let loading = null;
 
-/** The record that the user saw when the dialog opened, and the change whose value it gets. */
+/** The record that the user saw when the dialog opened, and the change whose value it gets. Without one, the key is deleted. */
 let toRestore = null;
 
-const isLiveAt = (change, time) => change.found && !(change.expires_at && Date.parse(change.expires_at) <= time);
-
 const detailsOf = (change, before) => {
+  if (change.change === 'baseline' && !change.found) return [make('p', { class: 'faint' }, 'The key had no record.')];
   if (change.found && change.value === null) return [make('p', { class: 'faint' }, `A value of ${size(change.value_bytes)} was not kept in the history.`)];
   const isFirst = !before && change.change !== 'baseline' && change.complete_since < change.time;
   const old = isFirst || (before && !isLiveAt(before, Date.parse(change.time))) ? '' : before?.value;
@@ -25,29 +26,40 @@ const detailsOf = (change, before) => {
 const askToRestore = (record, change) => {
   toRestore = { record, change };
   show($('restoration-key'), ...visible(record.key));
-  show($('restoration-diff'), ...renderDiff(record.value ?? '', change.value));
+  show($('restoration-diff'), ...unlessSecret(record.key, () => renderDiff(record.value ?? '', change?.value ?? '')));
+  show($('restoration-title'), change ? 'Restore this value?' : 'Delete this key again?');
+  show($('confirm-restoration'), change ? 'Restore' : 'Delete');
   show($('restoration-problem'));
   $('confirm-restoration').disabled = false;
   $('restoration').showModal();
 };
 
-const rowOf = (record, change, before, isOpen) => {
-  const isCurrent = record.tag === `"${change.revision}"`;
-  const restore = make('button', { type: 'button' }, 'Restore');
-  restore.addEventListener('click', event => {
+/** `change` has the wanted record. It is null for none, and undefined if the history does not show it. */
+const buttonOf = (label, record, change) => {
+  const isPossible = change === null ? record.value !== null : change !== undefined && change.value !== null && isLiveAt(change, Date.now());
+  if (!isPossible || !mayWrite() || record.lease) return '';
+  const button = make('button', { type: 'button', class: label.toLowerCase() }, label);
+  button.addEventListener('click', event => {
     event.preventDefault();
     askToRestore(record, change);
   });
-  const mayRestore = mayWrite() && !record.lease && change.value !== null && isLiveAt(change, Date.now());
+  return button;
+};
+
+const rowOf = (record, change, before, isOpen) => {
+  const isCurrent = record.tag === `"${change.revision}"`;
+  const mayUndo = isOpen && (isCurrent || (change.change === 'delete' && record.value === null)) && ['put', 'delete'].includes(change.change);
+  const what = change.change !== 'baseline' ? `${verbs[change.change]} by` : change.only_manual ? 'Changed by' : 'Written';
   const row = make('details', {}, make(
     'summary', {},
     make('span', { class: 'when' }, moment(change.time)),
-    make('span', { class: 'what' }, `${verbs[change.change]} ${change.change === 'baseline' ? '' : 'by '}${change.by}`),
-    isCurrent ? make('small', { class: 'tag' }, 'current') : mayRestore ? restore : ''));
+    make('span', { class: 'what' }, `${what} ${change.by}${change.message ? ` (${change.message})` : ''}`),
+    isCurrent ? make('small', { class: 'tag' }, 'current') : buttonOf('Restore', record, change),
+    mayUndo ? buttonOf('Undo', record, replacedBy(change, before)) : ''));
 
   // A thousand diffs would take seconds, so each is made when it is opened.
   // An open row gets its diff now, because the toggle event comes later, and would move the buttons below.
-  const fill = () => row.append(make('div', {}, ...detailsOf(change, before)));
+  const fill = () => row.append(make('div', {}, ...unlessSecret(record.key, () => detailsOf(change, before))));
   if (isOpen) fill();
   else row.addEventListener('toggle', fill, { once: true });
   row.open = isOpen;
@@ -66,7 +78,8 @@ export const showHistory = async record => {
     const changes = await history(record.key, signal);
     $('history').hidden = !changes;
     $('recorded').replaceChildren(...(changes ?? []).map((change, index) => rowOf(record, change, changes[index + 1], index === 0)));
-    show($('history-note'), changes?.length ? `Changes before ${moment(changes[0].complete_since)} may be missing.` : 'No change is recorded.');
+    const gaps = changes?.[0]?.only_manual ? ' Those of programs are not recorded.' : '';
+    show($('history-note'), changes?.length ? `Changes before ${moment(changes[0].complete_since)} may be missing.${gaps}` : 'No change is recorded.');
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
@@ -82,9 +95,10 @@ $('confirm-restoration').addEventListener('click', async () => {
   $('confirm-restoration').disabled = true;
 
   // To write an expired record would delete the present one.
-  if (!isLiveAt(toRestore.change, Date.now())) return show($('restoration-problem'), 'That record has expired meanwhile, so nothing was restored.');
+  const { record, change } = toRestore;
+  if (change && !isLiveAt(change, Date.now())) return show($('restoration-problem'), 'That record has expired meanwhile, so nothing was restored.');
   try {
-    await put(toRestore.record, toRestore.change.value, { expires_at: toRestore.change.expires_at });
+    await (change ? put(record, change.value, { expires_at: change.expires_at }) : remove(record));
     $('restoration').close();
     $('record-key').focus();
   } catch (error) {

@@ -1,5 +1,6 @@
 // The keys tab: the path and the prefix field, and which listing and record are open.
 import { fromEscaped, toEscaped } from './bytes.js';
+import { showChanges } from './changes.js';
 import { $, make, show } from './dom.js';
 import { createKey } from './editor.js';
 import { focusEntry, showListing } from './listing.js';
@@ -38,10 +39,10 @@ export const showKeys = (route, isLive) => {
     if (prefix !== before && fromEscaped($('prefix').value) !== prefix && typing === null) $('prefix').value = toEscaped(prefix);
     drawCrumbs();
     $('create').hidden = !mayWrite();
-    $('count').hidden = !allows(prefix);
+    $('count').hidden = $('recent').hidden = !allows(prefix);
     $('panes').classList.toggle('selected', route.key !== null);
   }
-  if (!route) $('sizes').close();
+  if (!route) for (const id of ['sizes', 'folder-changes']) $(id).close();
   showListing(route && prefix, route?.key, isLive);
   showRecord(route?.key ?? null, isLive);
 };
@@ -65,6 +66,7 @@ $('prefix').addEventListener('keydown', event => {
 });
 
 $('count').addEventListener('click', () => showSizes(prefix));
+$('recent').addEventListener('click', () => showChanges(prefix));
 $('create').addEventListener('click', () => createKey(prefix, key => { location.hash = linkTo(startOf({ key }), key); }));
 
 addEventListener('keydown', event => {

@@ -7,6 +7,7 @@ import { follow } from './follow.js';
 import { count, duration, moment, size } from './format.js';
 import { showHistory } from './history.js';
 import { folderOf } from './route.js';
+import { maskAgain, unlessSecret } from './secrets.js';
 import { allows, mayWrite, session } from './session.js';
 import { narrowScreen, render, viewNames, viewsOf, visible } from './viewer.js';
 
@@ -57,14 +58,18 @@ const findLease = async (id, signal) => {
   }
 };
 
+const viewOf = value => {
+  const views = viewsOf(value);
+  return views.includes(chosenView) ? chosenView : views[0];
+};
+
 const drawValue = () => {
-  const views = viewsOf(record.value);
-  const view = views.includes(chosenView) ? chosenView : views[0];
+  const [views, view] = [viewsOf(record.value), viewOf(record.value)];
   for (const button of $('views').children) {
     button.disabled = !views.includes(button.value);
     button.ariaPressed = button.value === view;
   }
-  show($('value'), ...render(record.value, view));
+  show($('value'), ...unlessSecret(key, () => render(record.value, viewOf(record.value))));
 };
 
 const draw = fresh => {
@@ -90,6 +95,7 @@ export const showRecord = (open, isLive) => {
   }
   if (open !== key) {
     [key, record, lease, chosenView] = [open, null, null, null];
+    maskAgain();
     showHistory(null);
     show($('record-key'), ...visible(key ?? ''));
     for (const id of ['record-problem', 'facts', 'value']) show($(id));

@@ -65,6 +65,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         Close,
     }
 
+    /// <inheritdoc cref="Hello.ManualMessage"/>
+    public string? ManualMessage { get; init; }
+
     public Login Login { get; }
 
     public ulong Host => _address.Host;
@@ -260,6 +263,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Id = frame.RequestId,
             DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
             Principal = principal,
+            Author = ManualMessage is null ? null : principal.ManualAuthor(ManualMessage),
             Client = _address,
             Trace = frame.Trace,
         };

@@ -106,7 +106,10 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
 
         var ack = AckFor(identity, self);
         var compress = (hello.Features & Features.AcceptsLz4) != 0;
-        using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion);
+        using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion)
+        {
+            ManualMessage = hello.ManualMessage,
+        };
         var hasSlot = identity is not (Identity.Joining or Identity.Probe) && limits.TryTakeSlot(session.Host);
         try
         {

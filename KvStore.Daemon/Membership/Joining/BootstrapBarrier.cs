@@ -55,7 +55,8 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
             if (members.Length < plan.Size || ZoneFault() is not null) return null;
             if (!Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
             var layout = Layout.None with { PreferredZones = [.. plan.PreferredZones] };
-            var topology = Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), layout, plan.IsSecured, FeatureLevel.Newest);
+            var topology = Topology.Form(
+                plan.ClusterId, plan.Partitions, MembersOf(members), layout, plan.IsSecured, FeatureLevel.Newest, HistoryPolicy.Manual);
             return new ClusterFile(topology, plan.Secret);
         }
     }

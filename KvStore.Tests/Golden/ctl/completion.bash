@@ -104,12 +104,12 @@ _kvctl() {
         'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'history show') asks=keys words='--prefix --since --diff --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history show') asks=keys words='--prefix --since --diff --show-secrets --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history list') asks=keys words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'history enable') asks=keys words='--keep --for --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'history disable') asks=keys words='--yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'history purge') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'rollback') asks=keys words='--prefix --to --plan --diff --skip-incomplete --recorded-times --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history enable') asks=keys words='--all --manual --keep --for --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history disable') asks=keys words='--all --manual --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history purge') asks=keys words='--prefix --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'rollback') asks=keys words='--prefix --to --plan --diff --show-secrets --skip-incomplete --recorded-times --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore delete --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -158,7 +158,7 @@ _kvctl() {
         'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot verify') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot restore') words='--at --merge --tokens --key --prefix --overwrite --plan --diff --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot restore') words='--at --merge --tokens --key --prefix --overwrite --plan --diff --show-secrets --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot export') words='--at --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -174,7 +174,7 @@ _kvctl() {
             ) ;;
         'delete') asks=keys offers=(
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
-            '--yes:with --prefix\: do not ask on a terminal if PREFIX ends within a name'
+            '--yes:with --prefix\: do not ask on a terminal'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-present:write only if the key exists; implies --strong'
@@ -284,6 +284,7 @@ _kvctl() {
             '--quiet:print only errors'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -314,6 +315,7 @@ _kvctl() {
         'edit') asks=keys offers=(
             '--force:save an emptied file or broken JSON without a question'
             '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -327,7 +329,7 @@ _kvctl() {
             'list:list the prefixes that have a history'
             'enable:record the changes of the keys with a prefix'
             'disable:end the history of a prefix, and delete it'
-            'purge:delete the past values of a key'
+            'purge:delete the past values of keys'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -340,6 +342,7 @@ _kvctl() {
             '--prefix:list the changes of all keys with this prefix'
             '--since:only changes after this time or age, such as 14\:30 or 1h'
             '--diff:show the changed lines of each value'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
@@ -359,9 +362,11 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history enable') asks=keys offers=(
+            '--all:instead of PREFIX\: the policy for all changes of all keys'
+            '--manual:instead of PREFIX\: the policy for the changes of kvctl and the key browser, which a new cluster has'
             '--keep:the most changes of one key (default 20)'
-            '--for:how long a replaced or deleted value is kept (default 30d)'
-            '--yes:do not ask on a terminal before a limit is lowered'
+            '--for:how long a replaced or deleted value is kept (default 30d; with --manual 7d)'
+            '--yes:do not ask on a terminal before past values are deleted'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -371,6 +376,8 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history disable') asks=keys offers=(
+            '--all:instead of PREFIX\: the policy for all changes of all keys'
+            '--manual:instead of PREFIX\: the policy for the changes of kvctl and the key browser, which a new cluster has'
             '--yes:do not ask on a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
@@ -381,7 +388,9 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history purge') asks=keys offers=(
-            '--key-base64:KEY is base64-encoded'
+            '--prefix:purge all keys with this prefix'
+            '--yes:with --prefix\: do not ask on a terminal'
+            '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -395,6 +404,7 @@ _kvctl() {
             '--to:a time or an age, such as 14\:31 or 10m; for one key also a revision'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--skip-incomplete:with --prefix\: leave the keys whose history does not reach back as they are, and exit with 10 then'
             '--recorded-times:go by the times that '\''history show'\'' lists, although the clocks have jumped or differ'
             '--yes:do not ask on a terminal before keys are deleted'
@@ -957,6 +967,7 @@ _kvctl() {
             '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'

@@ -17,6 +17,7 @@ internal static class RandomHistories
     {
         Partition = (ushort)random.Next(),
         OmitsValues = random.Next(2) == 0,
+        IncludesManual = random.Next(2) == 0,
         SinceMs = random.NextInt64(),
         Cursor = Bytes(random),
     };
@@ -33,7 +34,7 @@ internal static class RandomHistories
         Kind = (RecordedChangeKind)random.Next(4),
         TimeMs = random.NextInt64(),
         Revision = new WireRevision(1, (ulong)random.Next(), 3, 4),
-        By = Author(random),
+        By = Author(random) with { Message = random.Next(2) == 0 ? "note" : null },
         Found = true,
         Value = random.Next(2) == 0 ? "value"u8.ToArray() : default(ReadOnlyMemory<byte>?),
         ValueBytes = 5,

@@ -28,8 +28,8 @@ internal static class StoredHistories
 
         heads.SelectMany(head => head.Items, (head, item) => (Convert.ToHexString(head.KeyOf(item.Slot)), item.Bytes))
             .OrderBy(item => item.Item1, StringComparer.Ordinal).ShouldBe(stored);
-        KeyHistoryState.BytesIn(system).ShouldBe(heads.Sum(head => head.Bytes));
-        return KeyHistoryState.BytesIn(system);
+        KeyHistoryState.SizeIn(system).Bytes.ShouldBe(heads.Sum(head => head.Bytes));
+        return KeyHistoryState.SizeIn(system).Bytes;
     }
 
     public static UInt128 DigestOf(PartitionStore store)

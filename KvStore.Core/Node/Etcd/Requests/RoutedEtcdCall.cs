@@ -64,7 +64,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     protected override bool IsObserved => call.RequestCase is not (EtcdCall.RequestOneofCase.LeaseKeepAlive or EtcdCall.RequestOneofCase.Status
         or EtcdCall.RequestOneofCase.Enable);
 
-    protected override bool NeedsAuthor => call.LeaseGrant is not null || (check.MayWrite && !Coordinator.ThisNode.Topology.Histories.IsEmpty);
+    protected override bool NeedsAuthor => call.LeaseGrant is not null || (check.MayWrite && Coordinator.ThisNode.Topology.Histories.HasOrdinary);
 
     private Shard Shard => Coordinator.ShardOf(Partition);
 
@@ -228,7 +228,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     private bool TryLog(CallResult result, Latch? latch)
     {
         _result = result;
-        var (policies, owner) = (Coordinator.ThisNode.Topology.Histories, call.LeaseGrant is null ? null : Author?.TokenName);
+        var (policies, owner) = (Coordinator.ThisNode.Topology.Histories.For(isManual: false), call.LeaseGrant is null ? null : Author?.TokenName);
         var hasHistory = !policies.IsEmpty && Array.Exists(
             result.Writes, operation => operation.Kind == WriteOperationView.DeleteRange || policies.Find(operation.Key.Span) is not null);
         var note = hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];

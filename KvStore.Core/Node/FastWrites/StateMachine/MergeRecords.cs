@@ -12,6 +12,7 @@ internal sealed class MergeRecords : EntryRecords
 {
     private readonly MergeHead _write;
     private readonly ulong _entryTicks;
+    private readonly bool _isManual;
     private readonly List<byte[]> _keys = [];
     private readonly RecordInfo?[] _found;
     private readonly byte[]?[] _values;
@@ -22,6 +23,7 @@ internal sealed class MergeRecords : EntryRecords
         _write = MergeHead.Read(payload);
         _entryTicks = EntryHeader.Read(payload).Ticks;
         foreach (var operation in EntryOperations.OfMerge(payload)) _keys.Add(operation.Key.ToArray());
+        _isManual = KeyHistoryNote.IsManual(EntryOperations.OfMerge(payload));
         _found = new RecordInfo?[_keys.Count];
         _values = new byte[]?[_keys.Count];
     }
@@ -73,7 +75,7 @@ internal sealed class MergeRecords : EntryRecords
             _values[i] = ReplacesTooMuch ? null : value.ToArray();
         }
 
-        Planned = new PlannedRecords(store, policies, nowMs, mayWait);
+        Planned = new PlannedRecords(store, policies.For(_isManual), nowMs, mayWait);
         _keys.ForEach(Planned.Prepare);
         return !Planned.NeedsDisk;
     }

@@ -42,6 +42,12 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
             var page = new KeyHistoryPage(view, request, jumps, node.Clock.WallMs).Read();
             if (request.Scope == HistoryScope.Prefix && Coordinator.Reads.Status(Partition)?.Usage is { } usage)
                 page = page with { Room = usage.KeyHistoryRoom };
+            if (request.Scope == HistoryScope.Policies)
+            {
+                var limit = Math.Min(node.Options.HistoryBytes, Coordinator.Reads.Status(Partition)?.Usage.KeyHistoryLimit ?? long.MaxValue);
+                page = page with { Room = new HistoryRoom(limit, limit) };
+            }
+
             Send(FrameType.KeyHistoryReply, page.Encode);
         });
     }

@@ -49,7 +49,8 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         _seen = led.Store.KeyHistoryIndex;
         using var system = led.Store.PinSystem();
         var policies = KeyHistoryState.PoliciesIn(system);
-        var bytes = led.Status.Usage.KeyHistoryBytes = KeyHistoryState.BytesIn(system);
+        var (bytes, manualBytes) = KeyHistoryState.SizeIn(system);
+        (led.Status.Usage.KeyHistoryBytes, led.Status.Usage.ManualHistoryBytes) = (bytes, manualBytes);
         _checkNs = bytes > 0 ? context.NowNs + CheckIntervalNs : long.MaxValue;
         if (topology.Version > policies.Version && !policies.HasRulesOf(topology.Histories))
         {
@@ -60,9 +61,10 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         _version = topology.Version;
         if (_trims is null && bytes > 0)
         {
-            var excess = share.ExcessIn(system, bytes);
-            if (excess > 0 || context.NowNs >= _passNs || policies.Version != _passed) BeginPass(system, policies);
-            if (excess > 0) Shrink(system, policies, bytes - excess);
+            var excess = share.ExcessIn(system);
+            if (excess != default || context.NowNs >= _passNs || policies.Version != _passed) BeginPass(system, policies);
+            if (excess.Ordinary > 0) Shrink(system, policies, isManual: false, bytes - manualBytes - excess.Ordinary);
+            if (excess.Manual > 0) Shrink(system, policies, isManual: true, manualBytes - excess.Manual);
         }
 
         if (_trims is not null) ContinuePass(system, policies);
@@ -79,9 +81,10 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     }
 
     /// <summary>Makes the pass also drop the oldest changes of the largest policies.</summary>
-    private void Shrink(in ReadView system, HistoryPolicies policies, long targetBytes)
+    private void Shrink(in ReadView system, HistoryPolicies policies, bool isManual, long targetBytes)
     {
-        var freed = policies.All.ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
+        var freed = policies.All.Where(policy => policy.IsManual == isManual)
+            .ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
         byte[] cursor = [];
         do cursor = HeadScan.Step(system, [], cursor, Measure);
         while (cursor.Length > 0);
@@ -91,7 +94,8 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
 
         bool Measure(KeyHistoryHead head)
         {
-            if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy)) freed[policy].AddRange(head.Parts());
+            if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy) && head.IsManual == isManual)
+                freed[policy].AddRange(head.Parts());
             return true;
         }
     }

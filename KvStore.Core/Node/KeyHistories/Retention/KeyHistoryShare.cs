@@ -12,6 +12,7 @@ namespace KvStore.Core.Node.KeyHistories.Retention;
 /// <remarks>
 /// The partitions that a node leads share its limit. <see cref="ReturnedChanges"/> do not count, up to half of a
 /// partition's size. Otherwise a rollback would evict the values that it still needs, or needs for a repeat.
+/// Manual histories get only what the others leave of the limit.
 /// </remarks>
 internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, ReplicaMap replicaMap, LocalReplica led)
 {
@@ -24,16 +25,36 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
     private long Counted => _bytes - _usage.ReturnedBytes;
 
     /// <summary>Returns how many bytes must go, and logs why. It may block on the disk.</summary>
-    public long ExcessIn(in ReadView system, long bytes)
+    public (long Ordinary, long Manual) ExcessIn(in ReadView system)
     {
+        var others = replicaMap.All.Where(held => held.Id != led.Id && held.Status.Role == RaftRole.Leader)
+            .Select(held => held.Status.Usage).ToList();
+        var total = _usage.KeyHistoryBytes + others.Sum(other => other.KeyHistoryBytes);
+        var ofDisks = limits.OfDisks(total, [.. limits.Reports.Select(report => (long)report.Usage.KeyHistoryBytes)]);
+        var limit = _usage.KeyHistoryLimit = Math.Min(context.Options.HistoryBytes, ofDisks);
+        var excess = (Ordinary: OrdinaryExcess(system, others, ofDisks), Manual: ManualExcess(others));
+        if (excess == default) return excess;
+        var which = excess.Ordinary > 0 ? "key histories" : "histories of manual changes";
+        context.Log.Warn($"partition {led.Id.Value}: the {which} lose their oldest changes, because {limits.ReasonFor(limit)}");
+        return excess;
+    }
+
+    private long ManualExcess(List<SystemUsage> others)
+    {
+        List<SystemUsage> all = [_usage, .. others];
+        var left = Math.Max(0, _usage.KeyHistoryLimit - all.Sum(usage => usage.OrdinaryHistoryBytes));
+        var share = HistoryLimit.ShareOf(all.Select(usage => usage.ManualHistoryBytes), left);
+        return _usage.ManualHistoryBytes <= share ? 0 : _usage.ManualHistoryBytes - (share - (share / 8));
+    }
+
+    private long OrdinaryExcess(in ReadView system, List<SystemUsage> others, long ofDisks)
+    {
+        var (bytes, limit) = (_usage.OrdinaryHistoryBytes, _usage.KeyHistoryLimit);
+
         // Whatever was dropped since the search may have been returned changes, or their originals.
         _usage.ReturnedBytes = Math.Clamp(_usage.ReturnedBytes + Math.Min(0, bytes - _bytes), 0, bytes / 2);
         _bytes = bytes;
-        var others = replicaMap.All.Where(held => held.Id != led.Id && held.Status.Role == RaftRole.Leader)
-            .Select(held => held.Status.Usage).ToList();
-        var total = bytes + others.Sum(other => other.KeyHistoryBytes);
-        var ofDisks = limits.OfDisks(total, [.. limits.Reports.Select(report => (long)report.Usage.KeyHistoryBytes)]);
-        var limit = Math.Min(context.Options.HistoryBytes, ofDisks);
+        var total = bytes + others.Sum(other => other.OrdinaryHistoryBytes);
         if (total <= limit) _usage.CountedBytes = Counted;
         else if (Counted > ShareOf(limit) || Math.Abs(bytes - _searchedBytes) > _searchedBytes / 8) Search(system);
 
@@ -46,12 +67,10 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
         var returningRoom = Math.Min((2 * share) - bytes, onDisks);
         _usage.KeyHistoryRoom = new HistoryRoom(Math.Max(0, share - Counted), Math.Max(0, returningRoom));
         if (Counted <= share) return 0;
-        var reason = limits.ReasonFor(limit);
-        context.Log.Warn($"partition {led.Id.Value}: the key histories lose their oldest changes, because {reason}");
         return Counted - Math.Max(share - (share / 8), isReduced ? floor : 0);
 
         long ShareOf(long all) => HistoryLimit.ShareOf(
-            others.Select(other => Math.Min(other.CountedBytes, other.KeyHistoryBytes)).Append(Counted), all);
+            others.Select(other => Math.Min(other.CountedBytes, other.OrdinaryHistoryBytes)).Append(Counted), all);
     }
 
     private void Search(in ReadView system)

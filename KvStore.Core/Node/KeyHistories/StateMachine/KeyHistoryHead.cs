@@ -17,7 +17,8 @@ internal readonly record struct KeyHistoryCutoff(long EndedMs, long ChangedMs);
 
 /// <summary>
 /// The system record that lists the changes of one key: 'k' and the key. Each change is a record of its own: 'v', the
-/// head's id and a slot. A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
+/// head's id and a slot. The id's highest bit of 32 marks a head of the manual policy.
+/// A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
 /// </summary>
 internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
@@ -39,7 +40,11 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     private const byte HeadPrefix = (byte)'k';
     private const byte ItemPrefix = (byte)'v';
 
+    public const uint ManualFlag = 1U << 31;
+
     public byte[] Key => key;
+
+    public bool IsManual => (number & ManualFlag) != 0;
 
     /// <summary>The entry of the last change.</summary>
     public ulong LastIndex { get; set; }
@@ -69,6 +74,9 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 
     /// <summary>The system keys of all changes. Those of one head differ only in the slot at their end.</summary>
     public static KeyRange ItemKeys => KeyRange.OfPrefix([ItemPrefix]);
+
+    public static bool IsManualItem(ReadOnlySpan<byte> itemKey) =>
+        (BinaryPrimitives.ReadUInt32BigEndian(itemKey[9..]) & ManualFlag) != 0;
 
     public static byte[] KeyOf(ReadOnlySpan<byte> key) =>
         key.Length <= MaxPlainBytes ? [HeadPrefix, .. key] : [.. StartOf(key), .. SHA256.HashData(key).AsSpan(..HashBytes)];
@@ -118,7 +126,12 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     }
 
     /// <summary>Whether it is left from a history that was disabled, so that changes may be missing.</summary>
-    public bool IsOrphanOf(HistoryPolicy? policy) => policy is null || LastIndex < policy.SinceIndex;
+    public bool IsOrphanOf(HistoryPolicy? policy) =>
+        policy is null || LastIndex < policy.SinceIndex || policy.IsManual != IsManual;
+
+    /// <summary>Whether the key has changed after the last item.</summary>
+    /// <param name="storedIndex">The entry that wrote the key's record. 0 if it has none.</param>
+    public bool IsOutdated(ulong storedIndex, long nowMs) => storedIndex == 0 ? LiveUntilMs > nowMs : storedIndex > LastIndex;
 
     /// <summary>Returns how many of the oldest items must go, so that a new one fits.</summary>
     public int ExcessFor(HistoryPolicy policy, int bytes)
@@ -131,8 +144,10 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     /// <summary>Returns how many of the oldest items a trim drops.</summary>
     public int ExcessAt(HistoryPolicy? policy, KeyHistoryCutoff cutoff)
     {
-        if (IsOrphanOf(policy) || Items[^1].TimeMs <= cutoff.ChangedMs || Math.Max(Items[^1].TimeMs, LiveUntilMs) <= cutoff.EndedMs)
-            return Items.Count;
+        if (IsOrphanOf(policy) || Items[^1].TimeMs <= cutoff.ChangedMs) return Items.Count;
+
+        // A manual history does not learn when a program ends the last value.
+        if (Math.Max(Items[^1].TimeMs, IsManual ? 0 : LiveUntilMs) <= cutoff.EndedMs) return Items.Count;
 
         // A value ages from its replacement on, however long it was current.
         var excess = Math.Max(0, Items.Count - policy!.Keep);

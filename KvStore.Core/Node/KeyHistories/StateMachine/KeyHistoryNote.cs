@@ -30,6 +30,14 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     public static KeyHistoryNote Of(WriteOperations operations) =>
         operations.Trailer is { IsEmpty: false } trailer ? Decode(trailer) : new KeyHistoryNote(Author.Unknown);
 
+    /// <summary>Whether the manual policy applies to a write, as it does to every purge. It allocates nothing.</summary>
+    public static bool IsManual(WriteOperations operations) =>
+        operations.Trailer is [var isPurge, var author, ..] && (isPurge != 0 || (author & Author.ManualFlag) != 0);
+
+    /// <summary>Returns the policies that apply to a write.</summary>
+    public static HistoryPolicies PoliciesFor(WriteOperations operations, HistoryPolicies all) =>
+        all.HasManual ? all.For(IsManual(operations)) : all;
+
     public static bool IsWellFormed(ReadOnlySpan<byte> trailer)
     {
         try

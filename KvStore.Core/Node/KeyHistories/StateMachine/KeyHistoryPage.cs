@@ -15,7 +15,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     /// <summary>A page ends after it has read so many bytes.</summary>
     private const int PageBytes = 1 << 20;
 
-    private readonly HistoryPolicies _policies = KeyHistoryState.PoliciesIn(view.System).Within(request.Prefix);
+    private readonly HistoryPolicies _policies = PoliciesOf(view, request);
     private readonly List<KeyHistory> _keys = [];
     private long _bytes;
 
@@ -25,8 +25,16 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (request.Scope == HistoryScope.Key) AddKey();
         else if (request.Scope != HistoryScope.Policies) next = HeadScan.Step(view.System, request.Prefix.Span, request.Cursor.Span, AddChanged);
         var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = Latest(policy.CompleteMs) });
-        var bytes = request.Prefix.IsEmpty ? (ulong)KeyHistoryState.BytesIn(view.System) : 0;
+        var bytes = request.Prefix.IsEmpty ? (ulong)KeyHistoryState.SizeIn(view.System).Bytes : 0;
         return new KeyHistoryReply(_policies with { All = policies }, bytes, next, _keys) { ClockMs = clockMs };
+    }
+
+    private long NowMs => HybridTime.MsOf(view.Records.LogTime);
+
+    private static HistoryPolicies PoliciesOf(PartitionView view, KeyHistoryRequest request)
+    {
+        var all = KeyHistoryState.PoliciesIn(view.System);
+        return all.For(request.IncludesManual).Within(request.Prefix) with { Version = all.Version };
     }
 
     private void AddKey()
@@ -36,17 +44,33 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) && !info.IsTombstone
             && KeyHistoryHead.Decode(headKey, value) is var head && !head.IsOrphanOf(policy))
         {
-            _keys.Add(HistoryOf(head, request.SinceMs));
+            _keys.Add(WithGap(HistoryOf(head, request.SinceMs), head));
             return;
         }
 
         var lookup = view.Records.Find(request.Prefix.Span, includeOverlay: false, request.OmitsValues ? 0 : RecordedChange.MaxValueBytes, out info, out value);
-        var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.CompleteMs);
+        var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.IsManual ? NowMs : policy.CompleteMs);
 
         // A compaction may have dropped the value of a record that has expired since.
-        if (stored is not null && info.IsDead(HybridTime.MsOf(view.Records.LogTime))) stored = stored with { Value = null, UnreadBytes = 0 };
+        if (stored is not null && info.IsDead(NowMs)) stored = stored with { Value = null, UnreadBytes = 0 };
         RecordedChange[] changes = stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : [];
-        _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes));
+        _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes) { IsManual = policy.IsManual });
+    }
+
+    /// <summary>Appends the key's present state to a manual history, if a program has changed the key since.</summary>
+    private KeyHistory WithGap(KeyHistory history, KeyHistoryHead head)
+    {
+        if (!head.IsManual) return history;
+        var valueBytes = request.OmitsValues ? 0 : RecordedChange.MaxValueBytes;
+        var lookup = view.Records.Find(head.Key, includeOverlay: false, valueBytes, out var info, out var value);
+        var stored = PlannedRecord.Of(view.Records, lookup, info, value, NowMs);
+
+        // A tombstone tells of a program, too, until it is collected.
+        if (!head.IsOutdated(lookup == Lookup.Absent ? 0 : info.Revision.Version.Index.Value, NowMs)) return history;
+        _bytes += stored?.Value?.Length ?? 0;
+        var present = stored is { Lease: 0 } ? PlannedKeyHistory.BaselineOf(stored, HistoryPolicy.Manual) : null;
+        var gap = PlannedKeyHistory.GapOf(present, head, NowMs);
+        return history with { Changes = [.. history.Changes, gap with { LogMs = gap.TimeMs }] };
     }
 
     private bool AddChanged(KeyHistoryHead head)
@@ -56,7 +80,9 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (isAsked && !IsBefore(head.Items[^1], request.SinceMs))
         {
             var history = HistoryOf(head, isDeleted ? long.MaxValue : request.SinceMs);
-            if (history.Changes[^1].LoggedByMs > request.SinceMs) _keys.Add(history);
+            var withGap = WithGap(history, head);
+            var isRecreated = isDeleted && withGap.Changes[^1].Found;
+            if (history.Changes[^1].LoggedByMs > request.SinceMs && !isRecreated) _keys.Add(isDeleted ? history : withGap);
         }
 
         return _bytes < PageBytes && _keys.Count < KeyHistoryReply.MaxKeys;
@@ -76,7 +102,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         var beginsWithFirst = skipped == 0 && first.LogMs == head.CompleteMs && first.Kind != RecordedChangeKind.Baseline;
         var completeMs = beginsWithFirst ? first.LoggedByMs : Latest(head.CompleteMs);
         var earlier = changes.TakeWhile(change => change.LoggedByMs <= sinceMs).Count();
-        return new KeyHistory(head.Key, completeMs, changes[Math.Max(0, earlier - 1)..]);
+        return new KeyHistory(head.Key, completeMs, changes[Math.Max(0, earlier - 1)..]) { IsManual = head.IsManual };
     }
 
     private RecordedChange ChangeOf(KeyHistoryHead head, KeyHistoryItem item)

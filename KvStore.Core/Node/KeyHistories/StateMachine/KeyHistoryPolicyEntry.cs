@@ -39,9 +39,13 @@ internal sealed class KeyHistoryPolicyEntry : EntryHandler
         // Keys that had a history keep it under their new policy, which therefore reaches back no further than any of the old ones.
         HistoryPolicy Continued(HistoryPolicy policy)
         {
-            if (current.Find(policy.Prefix.Span) is not { } around) return policy with { SinceIndex = index, CompleteMs = nowMs };
+            if (current.Find(policy.Prefix.Span) is not { } around || around.IsManual != policy.IsManual)
+                return policy with { SinceIndex = index, CompleteMs = nowMs };
             var replaced = current.All.Where(old => ReferenceEquals(wanted.Find(old.Prefix.Span), policy)).Append(around);
-            return policy with { SinceIndex = around.SinceIndex, CompleteMs = replaced.Max(old => old.CompleteMs) };
+
+            // The manual policy takes over no history from another one.
+            var completeMs = replaced.Max(old => old.IsManual == policy.IsManual ? old.CompleteMs : nowMs);
+            return policy with { SinceIndex = around.SinceIndex, CompleteMs = completeMs };
         }
     }
 

@@ -7,9 +7,17 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
+/// <summary>The size of a partition's key histories: u64 all, and u64 the manual ones among them unless that is 0.</summary>
+internal readonly record struct KeyHistorySize(long Bytes, long ManualBytes)
+{
+    /// <param name="sign">1 adds the head with its changes, and -1 takes it away.</param>
+    public KeyHistorySize With(KeyHistoryHead? head, int sign) => head is null ? this
+        : new(Bytes + (sign * head.Bytes), ManualBytes + (head.IsManual ? sign * head.Bytes : 0));
+}
+
 /// <summary>
 /// The two system records about all key histories of a partition: 'p' has its <see cref="HistoryPolicies"/>, and 'b'
-/// their size (u64). The log decides which writes are recorded, so no primary can miss one for an outdated topology.
+/// their <see cref="KeyHistorySize"/>. The log decides which writes are recorded, so no primary can miss one for an outdated topology.
 /// </summary>
 internal static class KeyHistoryState
 {
@@ -44,9 +52,12 @@ internal static class KeyHistoryState
     }
 
     /// <summary>May block on the disk.</summary>
-    public static long BytesIn(in ReadView system) => system.TryGet(BytesKey, includeOverlay: false, out _, out var value) ? BytesIn(value) : 0;
+    public static KeyHistorySize SizeIn(in ReadView system) =>
+        system.TryGet(BytesKey, includeOverlay: false, out _, out var value) ? SizeIn(value) : default;
 
-    public static long BytesIn(ReadOnlySpan<byte> value) => value.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value);
+    public static KeyHistorySize SizeIn(ReadOnlySpan<byte> value) => new(
+        value.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value),
+        value.Length <= sizeof(long) ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value[sizeof(long)..]));
 
     public static void Put(PartitionStore store, in CommittedEntry entry, HistoryPolicies policies)
     {
@@ -59,11 +70,12 @@ internal static class KeyHistoryState
         store.KeyHistoryIndex = entry.Version.Index.Value;
     }
 
-    public static void Put(IRecordWriter store, in CommittedEntry entry, long bytes)
+    public static void Put(IRecordWriter store, in CommittedEntry entry, KeyHistorySize size)
     {
-        Span<byte> value = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(value, bytes);
-        Put(store, entry, BytesKey, value);
+        Span<byte> value = stackalloc byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(value, size.Bytes);
+        BinaryPrimitives.WriteInt64LittleEndian(value[sizeof(long)..], size.ManualBytes);
+        Put(store, entry, BytesKey, size.ManualBytes == 0 ? value[..sizeof(long)] : value);
     }
 
     /// <summary>No record of a key history expires, because an expiry that can shrink would uncover older records.</summary>

@@ -20,7 +20,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     private readonly List<Planned> _planned = [];
     private Dictionary<ReadOnlyMemory<byte>, Planned>? _byKey;
-    private long _bytes;
+    private KeyHistorySize _size;
 
     /// <summary>Beyond this, the entry notes only the sizes of the values that it replaces first.</summary>
     private int _baselineRoom = HistoryPolicy.BaselineBytes;
@@ -49,11 +49,12 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var items = planned.Head?.Items.Count ?? 0;
         var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
         Records += 2 + dropped + (items * KeyHistoryHead.ItemBytes / BytesPerRecord);
-        if (continues) return;
+        if (continues && !planned.Policy!.IsManual) return;
         var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom));
         _baselineRoom -= stored?.Value?.Length ?? 0;
         Records += (stored?.Value?.Length ?? 0) / BytesPerRecord;
         planned.Baseline = stored is { Lease: 0 } ? BaselineOf(stored, planned.Policy!) : null;
+        planned.StoredIndex = stored?.Revision.Version.Index.Value ?? 0;
     }
 
     /// <summary>Notes that the entry trims the history of a key.</summary>
@@ -68,7 +69,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
     {
-        var (before, note) = (_bytes, KeyHistoryNote.Of(operations));
+        var (before, note) = (_size, KeyHistoryNote.Of(operations));
         for (var i = 0; i < _planned.Count; i++)
         {
             var planned = _planned[i];
@@ -76,7 +77,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             else if (planned.Head is { } head) Trim(store, entry, head, cutoff);
         }
 
-        if (_bytes != before) KeyHistoryState.Put(store, entry, _bytes);
+        if (_size != before) KeyHistoryState.Put(store, entry, _size);
     }
 
     public void Finish(PartitionStore store, in CommittedEntry entry)
@@ -85,17 +86,25 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (_trimmed is not null) KeyHistoryState.Put(store, entry, _trimmed);
     }
 
-    /// <summary>Describes a record that has not changed since the history is complete.</summary>
+    /// <summary>Describes a record whose change is not in the history.</summary>
     public static RecordedChange BaselineOf(PlannedRecord stored, HistoryPolicy policy) => new()
     {
         Kind = RecordedChangeKind.Baseline,
-        TimeMs = Math.Min(stored.Revision.Timestamp.WallMs, policy.CompleteMs),
+        TimeMs = Math.Min(stored.Revision.Timestamp.WallMs, policy.IsManual ? long.MaxValue : policy.CompleteMs),
         Revision = stored.Revision.ToWire(),
         Found = true,
         Value = ValueOf(stored.Value),
         ValueBytes = stored.Value?.Length ?? stored.UnreadBytes,
         ExpiresAtMs = stored.ExpiresAtMs == 0 ? null : (ulong)stored.ExpiresAtMs,
     };
+
+    /// <summary>Describes what programs have left of a key since the last change in its manual history.</summary>
+    /// <param name="stored">Null if the key has no record.</param>
+    public static RecordedChange GapOf(RecordedChange? stored, KeyHistoryHead head, long nowMs) =>
+        (stored ?? new RecordedChange { Kind = RecordedChangeKind.Baseline }) with
+        {
+            TimeMs = Math.Max(head.Items[^1].TimeMs, Math.Min(stored?.TimeMs ?? nowMs, nowMs)),
+        };
 
     private static ReadOnlyMemory<byte>? ValueOf(byte[]? value) =>
         value is { Length: <= RecordedChange.MaxValueBytes } ? value : default(ReadOnlyMemory<byte>?);
@@ -105,7 +114,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     private Planned ReadHead(byte[] key)
     {
-        if (_planned.Count == 0) _bytes = KeyHistoryState.BytesIn(records.FindSystem(KeyHistoryState.BytesKey)?.Value);
+        if (_planned.Count == 0) _size = KeyHistoryState.SizeIn(records.FindSystem(KeyHistoryState.BytesKey)?.Value);
         if (_planned is [var first]) _byKey = new(KeyComparer.Instance) { [first.Key] = first };
         var headKey = KeyHistoryHead.KeyOf(key);
         var planned = new Planned(key, policies.Find(key));
@@ -119,16 +128,21 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     {
         var (nowMs, policy) = (entry.TimeMs, planned.Policy!);
         var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
-        var wasLive = head is null ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
+        var wasLive = head is null or { IsManual: true } ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
         if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change) return;
 
-        _bytes -= planned.Head?.Bytes ?? 0;
+        _size = _size.With(planned.Head, -1);
         if (head is null)
         {
             if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
+            if (policy.IsManual) number |= KeyHistoryHead.ManualFlag;
             head = new KeyHistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
             if (!planned.IsPurged && planned.Baseline is { } baseline)
                 Append(store, entry, head, policy, baseline, clock: default);
+        }
+        else if (head.IsManual && head.IsOutdated(planned.StoredIndex, nowMs))
+        {
+            Append(store, entry, head, policy, GapOf(planned.Baseline, head, nowMs), clock: default);
         }
 
         var needsClock = note.IsUnconfirmed || nowMs - note.ClockMs > MaxLogLeadMs;
@@ -184,10 +198,11 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var policy = current.Find(head.Key);
         var excess = head.ExcessAt(policy, cutoff);
         if (excess == 0) return;
-        var lastMs = Math.Max(head.Items[^1].TimeMs, head.LiveUntilMs <= entry.TimeMs ? head.LiveUntilMs : 0);
+        var hasExpired = head.LiveUntilMs <= entry.TimeMs && !head.IsManual;
+        var lastMs = Math.Max(head.Items[^1].TimeMs, hasExpired ? head.LiveUntilMs : 0);
         var isForgotten = excess == head.Items.Count && !head.IsOrphanOf(policy) && lastMs > policy!.CompleteMs;
 
-        _bytes -= head.Bytes;
+        _size = _size.With(head, -1);
         Drop(store, entry, head, excess);
         Store(store, entry, head);
         if (isForgotten) _trimmed = current.With(policy! with { CompleteMs = lastMs });
@@ -202,11 +217,10 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
     private void Store(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head)
     {
-        var value = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var value);
         if (head.Items.Count > 0) head.Encode(value);
         KeyHistoryState.Put(store, entry, KeyHistoryHead.KeyOf(head.Key), value.Written);
-        SpareBuffers.Return(value);
-        _bytes += head.Bytes;
+        _size = _size.With(head, 1);
     }
 
     private sealed class Planned(byte[] key, HistoryPolicy? policy)
@@ -217,8 +231,11 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         public KeyHistoryHead? Head { get; set; }
 
-        /// <summary>The stored record, if a new head begins with it.</summary>
+        /// <summary>The stored record, if a new head or a gap may need it.</summary>
         public RecordedChange? Baseline { get; set; }
+
+        /// <summary>The entry that wrote the stored record. 0 if there is none.</summary>
+        public ulong StoredIndex { get; set; }
 
         public (byte[]? Value, RecordInfo Info)? Written { get; set; }
 

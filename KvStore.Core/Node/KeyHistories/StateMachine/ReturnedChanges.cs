@@ -16,7 +16,7 @@ internal static class ReturnedChanges
         byte[] headId = [];
         for (var records = system.Scan(keys.Start.Span, keys.End.Span, includeOverlay: false); records.MoveNext();)
         {
-            if (records.Info.IsTombstone) continue;
+            if (records.Info.IsTombstone || KeyHistoryHead.IsManualItem(records.Key)) continue;
             if (!records.Key[..^sizeof(ushort)].SequenceEqual(headId))
             {
                 bytes += BytesOf(ofHead);

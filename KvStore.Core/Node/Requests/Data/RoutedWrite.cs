@@ -23,7 +23,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     private readonly WriteMode _mode = view.Mode;
     private readonly int _operations = view.Count;
     private readonly bool _isRenewal = IsRenewal(view);
-    private readonly bool _hasHistory = HasHistory(coordinator, view);
+    private readonly bool _hasHistory = HasHistory(coordinator, view, context.Author);
     private readonly bool _hasGrant = HasGrant(view);
     private bool _isDetached;
 
@@ -161,8 +161,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     });
 
     /// <summary>This decides only whether the entry names its author. The partition's own policies decide whether it is recorded.</summary>
-    private static bool HasHistory(Coordinator coordinator, in WriteRequestView view) =>
-        coordinator.ThisNode.Topology.Histories.Cover(new WriteOperations(view.Count, view.Operations));
+    private static bool HasHistory(Coordinator coordinator, in WriteRequestView view, Author? author) =>
+        coordinator.ThisNode.Topology.Histories.Cover(new WriteOperations(view.Count, view.Operations), author is { IsManual: true });
 
     private static bool HasGrant(in WriteRequestView view)
     {

@@ -137,7 +137,12 @@ internal abstract class RoutedRequest
     protected virtual bool NeedsAuthor => false;
 
     /// <summary>The author, or null if it is not needed, or if a member may not understand it.</summary>
-    protected Author? Author => NeedsAuthor && Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? _author : null;
+    protected Author? Author => !NeedsAuthor ? null : Coordinator.ThisNode.Topology.Level.Number switch
+    {
+        < FeatureLevel.Retention => null,
+        < FeatureLevel.Sites when _author is { IsManual: true } => _author with { Message = null },
+        _ => _author,
+    };
 
     /// <inheritdoc cref="NodeTimes.Begun"/>
     protected long BegunNs { get; set; }

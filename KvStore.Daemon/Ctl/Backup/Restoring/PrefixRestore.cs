@@ -76,7 +76,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         await using var writer = new BulkWriter(
             client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
         {
-            History = await HistoryCost.AskAsync(client, prefix, context.Interrupted),
+            History = await HistoryCost.AskAsync(client, prefix, context),
             OnConflict = changed.Enqueue,
         };
         _writer = writer;

@@ -1,4 +1,6 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Framework.Arguments;
 
@@ -12,6 +14,18 @@ internal sealed class KeyEncoding : Option<bool>
     public byte[] Key(ParseResult parse, string word) => ValueSource.Key(word, parse.GetValue(this));
 
     public byte[] Key(ParseResult parse, Argument<string> key) => Key(parse, parse.GetRequiredValue(key));
+
+    /// <summary>Reads the words of a command that takes either. A prefix may be empty.</summary>
+    /// <exception cref="UsageException">Both or neither are given, or the prefix ends with a wildcard.</exception>
+    public (byte[] Name, bool IsKey) KeyOrPrefix(ParseResult parse, Argument<string?> key, Option<string?> prefix)
+    {
+        var (keyWord, prefixWord) = (parse.GetValue(key), parse.GetValue(prefix));
+        if (keyWord is not null && prefixWord is not null) throw new UsageException("give either KEY or --prefix, not both");
+        if (keyWord is not null) return (Key(parse, keyWord), true);
+        var name = Prefix(parse, prefixWord ?? throw new UsageException("give either KEY or --prefix"));
+        if (!parse.GetValue(this)) KeyPrefix.RefuseWildcard(name);
+        return (name, false);
+    }
 
     /// <summary>Returns a prefix or a bound of a range. One that is not given is empty.</summary>
     public byte[] Prefix(ParseResult parse, string? word) => ValueSource.Text(word ?? "", parse.GetValue(this));

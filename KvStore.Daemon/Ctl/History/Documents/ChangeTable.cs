@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
@@ -22,8 +23,16 @@ internal sealed class ChangeTable
 
     public bool HasDoubt => _rows.Exists(row => row.Change.Doubt is not null);
 
-    public void Add(ReadOnlySpan<byte> key, RecordedChange change, string? diff) =>
-        _rows.Add(new Row(change with { Value = null }, KeyText.Display(key), ValueOf(change), diff));
+    public required bool MasksSecrets { get; init; }
+
+    public void Add(KeyHistory history, RecordedChange change, string? diff)
+    {
+        var isMasked = MasksSecrets && SecretKeys.Matches(history.Key.Span);
+        var message = change.By.Message is { Length: > 0 } text ? $": {KeyText.Display(Encoding.UTF8.GetBytes(text))}" : "";
+        _rows.Add(new Row(
+            change with { Value = null }, KeyText.Display(history.Key.Span), KeyChangeDocument.AuthorOf(history, change) + message,
+            isMasked && change.Found ? SecretKeys.Mask : ValueOf(change), isMasked && diff is not null ? SecretKeys.Mask : diff));
+    }
 
     public string Text(CtlStreams streams)
     {
@@ -45,7 +54,7 @@ internal sealed class ChangeTable
         List<string[]> columns = [Column("TIME", row => (row.Change.Doubt is null ? "" : "~") + timeText(row.Change.TimeMs))];
         if (!isShort || !HasKeys) columns.Add(Column("REVISION", row => row.Change.Revision.IsNone ? "" : row.Change.Revision.VersionText));
         columns.Add(Column("CHANGE", row => KeyChangeDocument.NameOf(row.Change.Kind) + (row.Change.MergedMs == 0 ? "" : " (merged)")));
-        columns.Add(Column("BY", row => KeyChangeDocument.AuthorOf(row.Change)));
+        columns.Add(Column("BY", row => row.By));
         if (HasKeys) columns.Insert(isShort ? 2 : columns.Count, Column("KEY", row => row.Key));
         if (HasValues) columns.Add(Column("VALUE", row => row.Value));
         return columns;
@@ -84,5 +93,5 @@ internal sealed class ChangeTable
         return change.ExpiresAtMs is { } atMs ? $"{text} (until {DocumentWriter.MomentText((long)atMs)})" : text;
     }
 
-    private sealed record Row(RecordedChange Change, string Key, string Value, string? Diff);
+    private sealed record Row(RecordedChange Change, string Key, string By, string Value, string? Diff);
 }

@@ -16,7 +16,8 @@ internal static class PolicyDocument
         .Add("for_ms", Shape.Integer, policy => (long)policy.ForMs,
             "how long a value is kept after it was replaced or deleted")
         .Add("complete_since", Shape.Moment, policy => policy.CompleteMs,
-            "each key that has changed after this time has a history");
+            "each key that has changed after this time has a history")
+        .Add("only_manual", Shape.Flag, policy => policy.IsManual, "whether it leaves out the changes of programs");
 
     private static readonly Fields<PolicySurvey> s_fields = new Fields<PolicySurvey>()
         .Add("policies", s_policy.List, survey => survey.Policies,
@@ -31,12 +32,13 @@ internal static class PolicyDocument
 
     public static string Text(PolicySurvey survey)
     {
-        if (survey.Policies.Count == 0) return "No prefix has a history. 'sudo kvctl history enable PREFIX' begins one.\n";
-        var table = new TextTable("PREFIX", "KEEP", "FOR", "RECORDED SINCE").Right("KEEP");
+        if (survey.Policies.Count == 0) return "No key has a history. 'sudo kvctl history enable --manual' begins one.\n";
+        var table = new TextTable("PREFIX", "CHANGES", "KEEP", "FOR", "RECORDED SINCE").Right("KEEP");
         foreach (var policy in survey.Policies)
         {
             table.Add(
-                KeyText.Display(policy.Prefix.Span), $"{policy.Keep}", DurationText.Format((long)policy.ForMs),
+                policy.Prefix.IsEmpty ? "(all keys)" : KeyText.Display(policy.Prefix.Span), policy.IsManual ? "manual" : "all",
+                $"{policy.Keep}", DurationText.Format((long)policy.ForMs),
                 DocumentWriter.MomentText(policy.CompleteMs));
         }
 

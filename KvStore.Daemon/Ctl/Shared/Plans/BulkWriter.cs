@@ -56,6 +56,8 @@ internal sealed class BulkWriter(
     /// <summary>Limits the batches, so that a key history keeps all values that they replace.</summary>
     public HistoryCost History { get; init; } = HistoryCost.None;
 
+    public UndoHint? Undo { get; init; }
+
     /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
     public Action<byte[]>? OnConflict { get; init; }
 
@@ -178,7 +180,8 @@ internal sealed class BulkWriter(
         {
             try
             {
-                await retry.RunAsync(_ => TryWriteAsync(operations), interrupted);
+                var result = await retry.RunAsync(_ => TryWriteAsync(operations), interrupted);
+                Undo?.Note(result);
                 Interlocked.Add(ref _written, count);
                 return;
             }

@@ -47,13 +47,14 @@ internal sealed class ConditionalBatches
         };
 
     /// <exception cref="KvException">A key has changed since it was read, or a batch has failed.</exception>
-    public async Task RunAsync(KvClient client, CancellationToken cancellation)
+    public async Task RunAsync(KvClient client, UndoHint? undo, CancellationToken cancellation)
     {
         foreach (var batch in _batches)
         {
             try
             {
-                await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
+                var results = await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
+                undo?.Note(results[0]);
                 HasWritten = true;
             }
             catch (KvException conflict) when (conflict.Code == KvError.ConditionFailed)

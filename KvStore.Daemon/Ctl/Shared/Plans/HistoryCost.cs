@@ -13,12 +13,16 @@ internal sealed class HistoryCost(HistoryPolicies? policies)
 {
     public static HistoryCost None { get; } = new(HistoryPolicies.None);
 
-    public static async Task<HistoryCost> AskAsync(KvClient client, byte[] prefix, CancellationToken cancellation)
+    /// <summary>The answer from which the policies come. Null if there was none.</summary>
+    public KeyHistoryReply? Reply { get; private init; }
+
+    public static async Task<HistoryCost> AskAsync(KvClient client, byte[] prefix, CtlContext context)
     {
         try
         {
-            var reader = await client.HistoryReaderAsync(cancellation);
-            return new HistoryCost((await reader.PoliciesAsync(prefix.AsMemory(..Math.Min(prefix.Length, Limits.KeyBytes)))).Policies);
+            var reader = await client.HistoryReaderAsync(context.Interrupted, context.Settings.ManualMessage is not null);
+            var reply = await reader.PoliciesAsync(prefix.AsMemory(..Math.Min(prefix.Length, Limits.KeyBytes)));
+            return new HistoryCost(reply.Policies) { Reply = reply };
         }
         catch (KvException failure) when (failure.Code != KvError.Cancelled)
         {

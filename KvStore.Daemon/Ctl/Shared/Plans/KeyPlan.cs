@@ -185,7 +185,7 @@ internal sealed class KeyPlan(PlanDetail detail)
 
     private void Add(in ScanRecord record)
     {
-        var keepsValue = detail == PlanDetail.Values && record.Value.Length <= ValueDiff.MaxBytes && _valueBytes < MaxTextBytes;
+        var keepsValue = detail >= PlanDetail.MaskedValues && record.Value.Length <= ValueDiff.MaxBytes && _valueBytes < MaxTextBytes;
         if (keepsValue) _valueBytes += record.Value.Length;
         _stored[Encoding.Latin1.GetString(record.Key.Span)] = new Stored(
             XxHash128.HashToUInt128(record.Value.Span), record.Value.Length, record.ExpiresAtMs ?? 0, record.Lease != 0 && !ReplacesLeased,
@@ -194,7 +194,9 @@ internal sealed class KeyPlan(PlanDetail detail)
 
     private WriteOperation Note(string action, in Stored stored, in WriteOperation write)
     {
-        var diff = detail == PlanDetail.Values ? ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span) : null;
+        var diff = detail < PlanDetail.MaskedValues ? null
+            : detail == PlanDetail.MaskedValues && SecretKeys.Matches(write.Key.Span) ? SecretKeys.Mask
+            : ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span);
         _diffBytes += 2L * (diff?.Length ?? 0);
         _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff);
         return write;

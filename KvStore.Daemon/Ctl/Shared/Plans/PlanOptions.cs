@@ -11,6 +11,8 @@ internal sealed class PlanOptions
 
     public Option<bool> Diff { get; } = Parameters.Flag("--diff", "show the changed lines of the values even without a terminal");
 
+    public Option<bool> ShowSecrets { get; } = SecretKeys.Option();
+
     public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
 
     /// <summary>For a command that lists its changes only in a dry run.</summary>
@@ -21,5 +23,7 @@ internal sealed class PlanOptions
 
     /// <summary>Values appear only on a terminal or on request, so that secrets stay out of logs.</summary>
     public PlanDetail DetailOf(ParseResult parse, CtlContext context) =>
-        parse.GetValue(Diff) || context.Streams.OutIsTerminal ? PlanDetail.Values : PlanDetail.Keys;
+        SecretKeys.AreMasked(parse.GetValue(ShowSecrets), context) ? PlanDetail.MaskedValues
+        : parse.GetValue(Diff) || context.Streams.OutIsTerminal ? PlanDetail.Values
+        : PlanDetail.Keys;
 }

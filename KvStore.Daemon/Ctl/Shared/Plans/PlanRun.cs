@@ -31,12 +31,16 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>What the user risks by interrupting a plan that skips changed keys.</summary>
     public string? Risk { get; init; }
 
+    /// <summary>Whether it names the rollback that undoes it, and warns if that cannot.</summary>
+    public bool OffersUndo { get; init; }
+
     /// <summary>Lists the changes, and writes them. By default, it stops at a key that has changed.</summary>
     /// <returns>The exit status.</returns>
     public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-        var cost = writes.Count > 1 ? await HistoryCost.AskAsync(client, prefix, context.Interrupted) : HistoryCost.None;
+        var cost = writes.Count > (OffersUndo ? 0 : 1) ? await HistoryCost.AskAsync(client, prefix, context) : HistoryCost.None;
+        var undo = new UndoHint(prefix, OffersUndo ? cost.Reply : null);
         var writer = WriterOf(writes);
         var goesOn = SkipsChanged && !writer.IsAtomic;
         if (!goesOn && Changed is [var changed, ..]) throw ConditionalBatches.Conflict(changed.Span);
@@ -47,11 +51,16 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         if (!output.Settings.Json) output.Print(PlanDocument.Of(plan, IsPlan).ChangesText);
         output.Flush();
         if (goesOn && Risk is not null) context.Say($"kvctl: {Risk}");
+        var deleted = writes.FindAll(write => write.Kind == WriteKind.Delete);
+        var sizes = deleted.ConvertAll(write => (long)plan.OldBytesOf(write.Key.Span));
+        var bytes = sizes.Sum() + deleted.Sum(write => (long)write.Key.Length);
+        if (sizes.Count > 0 && undo.RiskOf(sizes.Count, bytes, sizes.Max(), topology.Members.Count) is { } loss)
+            context.Say($"kvctl: {loss}");
         try
         {
             await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
             if (writes.RemoveAll(write => plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) > 0) writer = WriterOf(writes);
-            if (!IsPlan && !goesOn) await writer.RunAsync(client, output.Interrupted);
+            if (!IsPlan && !goesOn) await writer.RunAsync(client, undo, output.Interrupted);
             else if (!IsPlan) await WriteAroundChangesAsync(writes, topology.PartitionCount, cost);
         }
         catch (KvException failure) when (writer.HasWritten || _hasWritten)
@@ -66,7 +75,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         }
 
         var result = PlanDocument.Of(plan, IsPlan);
-        output.Print(result.Json(), result.CountsText);
+        output.Print(result.Json(), result.CountsText + undo.Text);
         return End();
 
         ConditionalBatches WriterOf(List<WriteOperation> planned) =>

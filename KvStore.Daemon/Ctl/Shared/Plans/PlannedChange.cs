@@ -7,6 +7,9 @@ internal enum PlanDetail
 {
     Counts,
     Keys,
+
+    /// <summary>All values but those of <see cref="SecretKeys"/>.</summary>
+    MaskedValues,
     Values,
 }
 

@@ -102,7 +102,7 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
     public async Task<ReadResult> ReadAsync(KvClient client, byte[] key, CancellationToken cancellation)
     {
         var history = await (await client.HistoryReaderAsync(cancellation)).ReadAsync(key, TimeMs);
-        var change = In(history);
+        var change = history.IsManual && Version is null ? InManual(history) : In(history);
 
         // A large value is not in the history, but it may still be the current one.
         if (change is { Value: null } && await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, cancellation) is { Found: true } current
@@ -117,6 +117,16 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
             FromPrimary = true,
             StalenessMs = 0,
         };
+    }
+
+    /// <summary>A manual history shows a record only until a gap begins, and never proves that a key was absent.</summary>
+    private RecordedChange InManual(KeyHistory history)
+    {
+        var change = In(history with { CompleteSinceMs = 0 });
+        var next = history.Changes.SkipWhile(one => !ReferenceEquals(one, change)).ElementAtOrDefault(1);
+        return change is not null && next?.Kind != RecordedChangeKind.Baseline ? change : throw Refusal(
+            $"only manual changes of '{KeyText.Display(history.Key.Span)}' are recorded, and they do not show its record at that time",
+            "give a revision from 'kvctl history show KEY', or use a backup: 'kvctl snapshot export DIRECTORY KEY --at TIME'");
     }
 
     /// <summary>An expiry goes by the clock of its time, which may have been behind by as much as its change is in doubt.</summary>

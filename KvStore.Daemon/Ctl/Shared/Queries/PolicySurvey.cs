@@ -22,10 +22,10 @@ internal sealed record PolicySurvey(IReadOnlyList<HistoryPolicy> Policies, ulong
             (ulong)pages.Sum(page => (long)page.Bytes));
     }
 
-    /// <summary>Returns the policies of one partition, as limits without times.</summary>
+    /// <summary>Returns the ordinary policies of one partition, as limits without times.</summary>
     public static async Task<HistoryPolicies> RulesAsync(KvClient client, CancellationToken cancellation)
     {
-        var reader = await client.HistoryReaderAsync(cancellation);
+        var reader = await client.HistoryReaderAsync(cancellation, includesManual: false);
         var (_, first) = await reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Policies, default)).FirstOrDefaultAsync(cancellation);
         return new HistoryPolicies(Array.ConvertAll(first?.Policies.All ?? [], policy => new HistoryPolicy(policy.Prefix, policy.Keep, policy.ForMs)));
     }
@@ -68,7 +68,7 @@ internal sealed record PolicySurvey(IReadOnlyList<HistoryPolicy> Policies, ulong
         // A partition logs nothing for a topology whose policies it has already.
         bool Has(HistoryPolicies applied) => Array.Find(applied.All, policy => policy.HasPrefix(prefix)) is { } policy
             ? change is ChangeRequest.EnableHistory wanted && (wanted.Keep == 0 || wanted.Keep == policy.Keep)
-                && (wanted.ForMs == 0 || wanted.ForMs == policy.ForMs)
+                && (wanted.ForMs == 0 || wanted.ForMs == policy.ForMs) && wanted.IsManual == policy.IsManual
             : change is ChangeRequest.DisableHistory;
     }
 }

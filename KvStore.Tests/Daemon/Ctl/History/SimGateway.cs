@@ -17,27 +17,37 @@ internal sealed class SimGateway : IAsyncDisposable
     public SimGateway(SimCluster cluster)
     {
         _trueClock = new SimClock(cluster.World);
-        _node.On(FrameType.Hello, _ => Locked(() => ScriptedReply.Of(FrameType.HelloAck, new HelloAck
+        Author? author = null;
+        _node.On(FrameType.Hello, body => Locked(() =>
         {
-            Node = 1,
-            ClusterId = cluster.Topology.ClusterId,
-            Features = Features.KnowsIds,
-            TimeMs = cluster[1].TimeMs,
-        }.Encode)));
+            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { Message = Hello.Decode(body).ManualMessage };
+            return ScriptedReply.Of(FrameType.HelloAck, new HelloAck
+            {
+                Node = 1,
+                ClusterId = cluster.Topology.ClusterId,
+                Features = Features.KnowsIds,
+                TimeMs = cluster[1].TimeMs,
+            }.Encode);
+        }));
         _node.On(FrameType.Topology, body => Locked(() =>
         {
             var topology = TopologyReply.Decode(Forward(FrameType.Topology, body).Body);
             var members = topology.Members.Select(member => member with { Address = _node.Address }).ToList();
             return ScriptedReply.Of(FrameType.TopologyReply, (topology with { Members = members }).Encode);
         }));
-        foreach (var type in (FrameType[])[FrameType.Write, FrameType.Get, FrameType.Scan, FrameType.KeyHistory, FrameType.PurgeHistory])
+        FrameType[] forwarded =
+        [
+            FrameType.Write, FrameType.Get, FrameType.Scan, FrameType.KeyHistory, FrameType.PurgeHistory, FrameType.Sizes,
+            FrameType.ChangeTopology,
+        ];
+        foreach (var type in forwarded)
             _node.On(type, body => Locked(() => Forward(type, body)));
 
         ScriptedReply Forward(FrameType type, byte[] body)
         {
             if (type == FrameType.Write) Interfere();
             if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
-            var reply = cluster.Await(cluster.Send(1, type, body));
+            var reply = cluster.Await(cluster.Send(1, type, body, author: author));
             return new ScriptedReply(reply.Type, reply.Body);
         }
     }

@@ -15,4 +15,10 @@ internal sealed class UndoModelTests
         nameof(UndoModelTests), defaultSeeds: 30, (seed, count) => UndoRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
         "rollback done", "rollback failed", "rollback done after a jump", "rollback failed after a jump", "restore done",
         "restore failed", "sync done", "sync failed", "import done", "merges", "concurrent writes", "skipped keys");
+
+    [Test]
+    [Slow]
+    public void A_rollback_of_manual_changes_leaves_every_later_write_of_a_program() => _ = SeededRuns.Check(
+        nameof(ManualUndoRun), defaultSeeds: 20, (seed, count) => ManualUndoRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
+        "undone keys", "skipped keys", "manual merges", "merges of programs", "crashes", "concurrent writes");
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
@@ -40,6 +41,21 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         Cluster.BodyOf(Cluster.SendChange(1, new ChangeRequest.EnableHistory(Encoding.UTF8.GetBytes(prefix))));
         Wait(1_000);
+    }
+
+    /// <summary>Enables the policy that a bootstrap gives a cluster.</summary>
+    public void EnableManual()
+    {
+        Cluster.BodyOf(Cluster.SendChange(1, new ChangeRequest.EnableHistory(default, IsManual: true)));
+        Wait(1_500);
+    }
+
+    /// <summary>Sends a manual change to any node, as kvctl would.</summary>
+    public SimReply SendManual(int node, WriteMode mode, params WriteOperation[] operations)
+    {
+        var body = new ByteBuffer();
+        WriteRequest.Encode(body, mode, operations);
+        return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: new(AuthorKind.Token, "person", "host") { Message = "" });
     }
 
     public void Wait(long ms) => Cluster.World.RunFor(ms * 1_000_000);
@@ -98,12 +114,12 @@ internal sealed class UndoScene : IAsyncDisposable
     }
 
     /// <summary>A node that is cut off acknowledges a write. It is merged after an action.</summary>
-    public void MergeLate(string key, string value, Action meanwhile)
+    public void MergeLate(string key, string value, Action meanwhile, bool isManual = false)
     {
         Wait(500);
         foreach (var other in (ushort[])[1, 2]) Cluster.Network.Cut(new NodeId(3), new NodeId(other));
         Wait(4_000);
-        Cluster.BodyOf(Cluster.Put(3, key, value, WriteMode.Fast));
+        Cluster.BodyOf(isManual ? SendManual(3, WriteMode.Fast, WriteOperation.Put(key, value)) : Cluster.Put(3, key, value, WriteMode.Fast));
         meanwhile();
         Wait(2_000);
         Cluster.Network.Heal();

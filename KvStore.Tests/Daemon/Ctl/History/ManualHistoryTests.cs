@@ -1,0 +1,162 @@
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.History;
+
+/// <summary>The history that a new cluster has: all keys, but only their manual changes.</summary>
+internal sealed class ManualHistoryTests
+{
+    [Test]
+    public async Task A_deleted_prefix_returns_by_the_printed_command_and_keys_of_programs_stay()
+    {
+        await using var scene = Scene();
+        foreach (var name in "abc") scene.Put($"shop/{name}", "old");
+        var deletion = await scene.RunAsync("delete", "--prefix", "shop/");
+        scene.Put("shop/b", "program");
+        scene.Put("shop/d", "program");
+
+        var undo = deletion.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", "", StringComparison.Ordinal).Split(' ');
+        var run = await scene.RunAsync(undo);
+
+        run.Code.ShouldBe(10, run.Error);
+        run.Error.ShouldContain("a program has written 'shop/b' since");
+        "abcd".Select(name => scene.ValueOf($"shop/{name}")).ShouldBe(["old", "program", "old", "program"]);
+    }
+
+    [Test]
+    public async Task A_gap_is_shown_and_no_read_guesses_within_it()
+    {
+        await using var scene = Scene();
+        await scene.RunAsync("put", "k", "first");
+        var inGap = scene.Mark();
+        scene.Put("k", "program");
+        var afterGap = scene.Mark();
+        await scene.RunAsync("put", "k", "second");
+
+        var changes = (await scene.RunAsync("history", "show", "k", "--json")).Documents;
+        changes.Select(change => change.GetProperty("by").GetString()).ShouldBe(
+            ["operator (admin) from kvctl", "a program (not recorded)", "operator (admin) from kvctl"]);
+        (await scene.RunAsync("get", "k", "--at", inGap)).Code.ShouldBe(5);
+        (await scene.RunAsync("get", "k", "--at", afterGap)).Out.Trim().ShouldBe("program");
+        (await scene.RunAsync("rollback", "k", "--to", changes[2].GetProperty("version").GetString()!)).Code.ShouldBe(5);
+        (await scene.RunAsync("rollback", "k")).Code.ShouldBe(0);
+        scene.ValueOf("k").ShouldBe("program");
+    }
+
+    [Test]
+    public async Task Programs_imports_and_counters_leave_no_history_and_old_clients_see_no_policy()
+    {
+        await using var scene = Scene();
+        scene.Put("k", "program");
+        await scene.RunAsync("add", "n");
+        await scene.Gateway.RunAsync(isTerminal: false, "import", WriteFile(scene, """{"key":"i","value":"v"}"""));
+        scene.ValueOf("i").ShouldBe("v");
+        (await BytesAsync(scene)).ShouldBe(0);
+        (await scene.RunAsync("rollback", "k")).Code.ShouldBe(2);
+
+        await scene.RunAsync("put", "k", "manual");
+        var old = new KeyHistoryRequest(HistoryScope.Prefix, "k"u8.ToArray()) { Partition = scene.Cluster.PartitionOf("k").Value };
+        var reply = KeyHistoryReply.Decode(scene.Cluster.BodyOf(scene.Cluster.Send(1, FrameType.KeyHistory, old.Encode)));
+        (reply.Policies.IsEmpty, reply.Keys.Count).ShouldBe((true, 0));
+    }
+
+    [Test]
+    public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values()
+    {
+        await using var scene = Scene();
+        await scene.RunAsync("put", "shop/k", "one");
+        await scene.RunAsync("put", "shop/k", "two");
+        (await scene.RunAsync("history", "enable", "shop/")).Error.ShouldContain("deletes past values such as those of 'shop/k'");
+        scene.Put("shop/k", "three");
+        (await scene.RunAsync("rollback", "shop/k")).Code.ShouldBe(0);
+        scene.ValueOf("shop/k").ShouldBe("two");
+
+        await scene.RunAsync("history", "disable", "shop/");
+        (await scene.RunAsync("history", "show", "shop/k")).Out.ShouldNotContain("three");
+        (await scene.RunAsync("history", "disable", "--all")).Out.ShouldContain("The policy of manual changes still applies");
+        (await scene.RunAsync("history", "disable", "--manual")).Code.ShouldBe(0);
+        scene.Wait(7_000);
+        (await BytesAsync(scene)).ShouldBe(0);
+    }
+
+    [TestCase(1)]
+    [TestCase(2_000)]
+    public async Task Manual_changes_stay_within_the_limit_and_push_out_no_ordinary_ones(int keys)
+    {
+        const int Limit = 256 << 10;
+        await using var scene = new UndoScene("kept/", options: SimCluster.SmallOptions with { HistoryBytes = Limit });
+        scene.EnableManual();
+        var time = scene.Mark();
+        for (var i = 0; i < 40; i++) scene.Put($"kept/{i}", new string('k', 5_000));
+        for (var i = 0; i < 2_000; i += 50)
+        {
+            var puts = Enumerable.Range(i, 50).Select(n => WriteOperation.Put($"{{t{i % 7}}}{n % keys}", new string('m', 1_000)));
+            scene.Cluster.BodyOf(scene.SendManual(1, WriteMode.Strong, [.. puts]));
+            scene.Wait(200);
+        }
+
+        scene.Wait(12_000);
+        (await BytesAsync(scene)).ShouldBeInRange(200_000, 3 * Limit);
+        var plan = await scene.RunAsync("rollback", "--prefix", "kept/", "--to", time, "--plan");
+        plan.Out.ShouldContain("deleted: 40", customMessage: plan.Error);
+    }
+
+    [Test]
+    public async Task A_deletion_that_the_history_cannot_keep_says_so_first()
+    {
+        await using var scene = Scene();
+        scene.Put("big/k", new string('v', RecordedChange.MaxValueBytes + 1));
+        (await scene.RunAsync("delete", "--prefix", "big/")).Error.ShouldContain("only a backup can bring all deleted keys back");
+    }
+
+    [Test]
+    public async Task A_terminal_masks_secrets_and_a_purge_of_the_prefix_drops_them()
+    {
+        await using var scene = Scene();
+        foreach (var key in new[] { "app/DB_PASSWORD", "app/env/DB_PASSWORD" })
+        {
+            scene.Put(key, "hunter2");
+            await scene.RunAsync("put", key, "new");
+        }
+
+        string[] show = ["history", "show", "--prefix", "app/", "--diff"];
+        (await scene.Gateway.RunAsync(isTerminal: true, show)).Out.ShouldNotContain("hunter2");
+        (await scene.Gateway.RunAsync(isTerminal: true, "rollback", "app/DB_PASSWORD", "--plan")).Out.ShouldNotContain("hunter2");
+        (await scene.Gateway.RunAsync(isTerminal: true, [.. show, "--show-secrets"])).Out.ShouldContain("hunter2");
+        (await scene.RunAsync(show)).Out.ShouldContain("hunter2");
+
+        (await scene.RunAsync("history", "purge", "--prefix", "app/")).Out.ShouldContain("deleted: 2.\nCopies remain in backups");
+        (await scene.RunAsync(show)).Out.ShouldNotContain("hunter2");
+        (await scene.RunAsync("history", "purge", "--prefix", "app/")).Code.ShouldBe(2);
+    }
+
+    [TestCase("shop/env/DB_PASSWORD", true)]
+    [TestCase("shop/secrets/mail", true)]
+    [TestCase("shop/env/STRIPE_API_KEY", true)]
+    [TestCase("tls/server.pem", true)]
+    [TestCase("shop/monkey", false)]
+    [TestCase("shop/token/lifetime", false)]
+    public void A_key_looks_like_a_secret_by_its_name(string key, bool isSecret) =>
+        SecretKeys.Matches(System.Text.Encoding.UTF8.GetBytes(key)).ShouldBe(isSecret);
+
+    private static UndoScene Scene()
+    {
+        var scene = new UndoScene(prefix: "");
+        scene.EnableManual();
+        return scene;
+    }
+
+    private static string WriteFile(UndoScene scene, string text)
+    {
+        var path = Path.Combine(scene.Folder, "records.jsonl");
+        File.WriteAllText(path, text);
+        return path;
+    }
+
+    private static async Task<long> BytesAsync(UndoScene scene) =>
+        long.Parse((await scene.RunAsync("history", "list", "--json")).Documents.Single().GetProperty("bytes").GetString()!);
+}
