@@ -61,6 +61,7 @@ Maintainer: $maintainer${DEBEMAIL:+ <$DEBEMAIL>}
 Section: database
 Priority: optional
 Depends: libc6 (>= $libc), libssl3 | libssl3t64, adduser
+Recommends: age, rclone
 Installed-Size: $size
 Description: distributed key-value store
  Keys are spread over partitions, each on three nodes. A write is acknowledged

@@ -17,7 +17,7 @@ for file in usr/bin/{kvd,kvctl}; do
   [[ $(readelf -d "$file") =~ Flags:.*\ PIE ]] || fail "$file is not position-independent"
 done
 [[ $(readelf -h usr/bin/kvctl | grep Machine:) == "$(readelf -h usr/bin/kvd | grep Machine:)" ]] || fail "kvctl and kvd are for different architectures"
-for file in usr/lib/systemd/system/kvd{.service,-snapshot{,-incremental}.{service,timer}} etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json,clients/kvd.{py,mjs}} \
+for file in usr/lib/systemd/system/kvd{.service,-snapshot-copy.service,-snapshot{,-incremental}.{service,timer}} etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json,clients/kvd.{py,mjs}} \
   usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
   usr/share/doc/kvd/examples/{{backup,billing,shop,upstreams,web}.service,backup.timer,upstreams,compose.yaml} \
   usr/share/man/man1/kvctl.1.gz usr/share/man/man8/kvd.8.gz usr/share/bash-completion/completions/kvctl \
@@ -36,6 +36,7 @@ done
 md5sum --check --quiet DEBIAN/md5sums
 # Not through a pipe: grep -q would end before dpkg-deb has written all, which then fails.
 [[ $(dpkg-deb --field "$package" Depends) == "libc6 (>= 2."* ]] || fail "the package does not depend on libc6"
+[[ $(dpkg-deb --field "$package" Recommends) == "age, rclone" ]] || fail "the package does not recommend age and rclone"
 if dpkg-deb --contents "$package" | awk '{ print $2 }' | grep -qvx root/root; then fail "a file does not belong to root"; fi
 if find . -path ./DEBIAN -prune -o -type f -perm /022 -print | grep -q .; then fail "a file is writable for others"; fi
 if command -v lintian > /dev/null; then

@@ -28,8 +28,11 @@ internal sealed class BackupMonitor(string directory, Func<BackupState> scan, Ti
         lock (_gate)
         {
             var (state, report) = (_last.State, _last.State.Report);
-            var ageMs = report.TimeMs == 0 ? 0 : report.AgeMs + (ulong)time.GetElapsedTime(_last.At).TotalMilliseconds;
-            state = state with { Report = report with { AgeMs = ageMs } };
+            var sinceMs = (ulong)time.GetElapsedTime(_last.At).TotalMilliseconds;
+            if (report.TimeMs > 0) report = report with { AgeMs = report.AgeMs + sinceMs };
+            if (report.Copy is { TimeMs: > 0 } copy)
+                report = report with { Copy = copy with { AgeMs = copy.AgeMs + sinceMs } };
+            state = state with { Report = report };
             var running = _scan.IsCompleted ? TimeSpan.Zero : time.GetElapsedTime(_began!.Value);
             return running < s_hangsAfter ? state : state.With(
                 $"the snapshot directory {directory} hangs: a scan has not finished for {SpokenDuration.Of(running)}",

@@ -45,6 +45,7 @@ internal sealed class BackupScan(string directory)
         var hasLock = File.Exists(Path.Combine(directory, SnapshotDirectory.LockName));
         var state = Scan(nowMs, cluster);
         state = state with { Report = state.Report with { HasIncrements = state.Report.HasIncrements || hasLock } };
+        state = state with { Report = state.Report with { Copy = CopyState.Read(directory)?.ReportAt(nowMs) } };
         _hadRestorePoint |= state.Report.TimeMs > 0;
         if (state.Report is not { TimeMs: 0, Problem: "" }) return state;
         if (hasLock)

@@ -87,7 +87,7 @@ internal static partial class SnapshotDirectory
     private static partial Regex Leftover();
 
     /// <summary>Null for any other name.</summary>
-    private static DateTime? TimeOf(string name) =>
+    public static DateTime? TimeOf(string name) =>
         name.Length == NameAt(default).Length && name.StartsWith(Prefix, StringComparison.Ordinal) && name.EndsWith(Suffix, StringComparison.Ordinal)
         && DateTime.TryParseExact(
             name[Prefix.Length..^Suffix.Length], TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal | DateTimeStyles.AdjustToUniversal,

@@ -56,6 +56,7 @@ internal static class Schemas
         (SizesDocument.Schema, SizesDocument.JsonSchema),
         (SnapshotDocument.Schema, SnapshotDocument.JsonSchema),
         (ChainDocument.Schema, ChainDocument.JsonSchema),
+        (CopyDocument.Schema, CopyDocument.JsonSchema),
         (PlanDocument.Schema, PlanDocument.JsonSchema),
         (PolicyDocument.Schema, PolicyDocument.JsonSchema),
         (KeyChangeDocument.Schema, KeyChangeDocument.JsonSchema),

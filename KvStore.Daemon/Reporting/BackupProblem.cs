@@ -17,6 +17,9 @@ internal sealed record BackupProblem(string What, string Advice)
                 yield return new($"On {member.Member.Name}, {report.Problem}", report.Advice);
         }
 
+        foreach (var copy in LastCopy.All(cluster).Where(copy => copy.IsProblem))
+            yield return new(copy.Sentence, $"On {copy.Node}, 'sudo journalctl -u kvd-snapshot-copy' says why.");
+
         var saver = cluster.Members.FirstOrDefault(member => member.Status is { Backup.HasIncrements: true });
         if (saver is null || NewestRestorePoint.Of(cluster) is not { } point || point.Age <= s_latestIncrement)
             yield break;

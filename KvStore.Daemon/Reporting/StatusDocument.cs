@@ -69,6 +69,12 @@ internal static class StatusDocument
         .Add("restore_point_age_ms", Shape.Integer.OrNull(), point => (long?)point?.Report.AgeMs, "its age")
         .Add("restore_point_node", Shape.Text.OrNull(), point => point?.Node, "the node whose host has it");
 
+    private static readonly Fields<LastCopy?> s_copy = new Fields<LastCopy?>()
+        .Add("backup_copy", Shape.Moment.OrNull(), copy => (long?)copy?.Report.TimeMs,
+            "time of the last successful copy of a reachable node's backups to a remote; null if there is none")
+        .Add("backup_copy_age_ms", Shape.Integer.OrNull(), copy => (long?)copy?.Report.AgeMs, "its age")
+        .Add("backup_copy_node", Shape.Text.OrNull(), copy => copy?.Node, "the node whose host has made it");
+
     public static readonly Fields<ClusterHealth> Fields = new Fields<ClusterHealth>()
         .Add("cluster_id", Shape.Id, cluster => cluster.Topology.ClusterId, "the cluster ID")
         .Add("health", Shape.OneOf("healthy", "degraded", "critical"), cluster => cluster.Word,
@@ -93,8 +99,9 @@ internal static class StatusDocument
         .Add("shared_hosts", Shape.Texts, cluster => SharedHosts.Of(cluster.Topology),
             "human-readable: the hosts with so many nodes that their failure costs a quorum")
         .Include(s_point, NewestRestorePoint.Of)
+        .Include(s_copy, LastCopy.Newest)
         .Add("backup_problems", Shape.Texts, cluster => BackupProblem.Of(cluster).Select(problem => problem.What),
-            "human-readable: restore points that are missing, late or unusable")
+            "human-readable: restore points and copies that are missing, late or unusable")
         .Add("nodes", s_member.List, cluster => WithShares(cluster), "the members")
         .Add("operations", Shape.List(Shape.Wide), cluster => OpenOperationIds(cluster),
             "ids of operations in progress");
@@ -108,6 +115,8 @@ internal static class StatusDocument
         StatusTable.AppendTo(text.Append('\n'), cluster);
         if (NewestRestorePoint.Of(cluster) is { } point && !BackupProblem.Mention(cluster, point))
             text.Append('\n').Append(HumanText.Wrap($"{point.Sentence}."));
+        foreach (var copy in LastCopy.All(cluster).Where(copy => !copy.IsProblem))
+            text.Append(HumanText.Wrap($"{copy.Sentence}."));
         AppendOperations(text, cluster);
         foreach (var remark in Remarks(cluster)) text.Append('\n').Append(HumanText.Wrap(remark));
         return text.ToString();

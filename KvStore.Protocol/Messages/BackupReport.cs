@@ -23,6 +23,9 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
     /// <summary>What to do about the problem, as sentences.</summary>
     public string Advice { get; init; } = "";
 
+    /// <summary>Null if the host does not copy its backups. It has a place of its own in the status.</summary>
+    public CopyReport? Copy { get; init; }
+
     public void Encode(ref WireWriter writer)
     {
         writer.UInt64(TimeMs);

@@ -58,7 +58,8 @@ public enum NodeState : byte
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
-/// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>, list of <see cref="RepairNote"/>
+/// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
+/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -247,6 +248,7 @@ public sealed partial record StatusReply
         writer.List(AwaitedMembers, static (ref element, name) => element.String(name));
         writer.List(Sizes, PartitionSize.Encode);
         writer.List(RepairNotes, RepairNote.Encode);
+        CopyReport.Encode(ref writer, Backup.Copy);
         writer.Complete();
     }
 
@@ -255,7 +257,7 @@ public sealed partial record StatusReply
     public static StatusReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
-        return new StatusReply
+        var status = new StatusReply
         {
             Node = reader.ReadUInt16(),
             State = (NodeState)reader.ReadUInt8(),
@@ -305,5 +307,6 @@ public sealed partial record StatusReply
             Sizes = reader.ReadList(PartitionSize.Decode, Limits.MaxPartitions),
             RepairNotes = reader.ReadList(RepairNote.Decode, Limits.MaxNodes),
         };
+        return status with { Backup = status.Backup with { Copy = CopyReport.Decode(ref reader) } };
     }
 }

@@ -121,6 +121,7 @@ public sealed partial class PackagingTests
     [TestCase("kvd.service")]
     [TestCase("kvd-snapshot.service")]
     [TestCase("kvd-snapshot-incremental.service")]
+    [TestCase("kvd-snapshot-copy.service")]
     public void A_core_dump_holds_no_memory(string name)
     {
         var unit = File.ReadAllLines(Path.Combine(Root, "systemd", name));

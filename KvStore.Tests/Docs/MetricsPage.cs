@@ -49,7 +49,7 @@ internal static partial class MetricsPage
             Cluster = HealthSamples.Electing,
             PartitionsByRole = new Dictionary<string, int> { ["primary"] = 1 },
             NewestSnapshot = DateTime.UnixEpoch,
-            Backup = new(1, 0, IsInconsistent: false, HasIncrements: true),
+            Backup = new(1, 0, IsInconsistent: false, HasIncrements: true) { Copy = new(1, 0, HasFailed: false) },
             Storage = new StorageStatistics(14, 0, 0, 19, 0, 0, [new(15, 100)], 0, 0, 0, 0, 0, 0, 25, WritePressure.None),
         });
         return Encoding.UTF8.GetString(metrics.ExportText().Span);

@@ -36,6 +36,7 @@ internal sealed class BackupRunbookTests
             AwaitCopy(host);
             host.Run("systemctl is-active writer; systemctl is-active kvd-snapshot.timer");
             cluster.Hosts[1].Try("kvctl cluster status").Out.ShouldMatch("The newest restore point is .* old, on host1.");
+            cluster.Hosts[1].Try("kvctl cluster status").Out.ShouldContain("copy of the backups of host1 is ");
             archive = host.Run($"tar -cz -C {Copy} . | base64");
 
             // This is the worst case: the hosts die just before the next copy arrives.
@@ -46,7 +47,10 @@ internal sealed class BackupRunbookTests
         using var rebuilt = new SystemdCluster();
         var first = Deploy(rebuilt, secret);
         first.Run($"mkdir -p {Copy}; base64 -d | tar -xz -C {Copy}", archive);
-        first.Run($"kvctl snapshot restore {Copy} --at latest").ShouldContain("Consistent as of");
+        InstallRemote(first);
+        var guide = File.ReadLines(Path.Combine(SourceFiles.Root, "docs/how-to/back-up-and-restore.md"));
+        var steps = guide.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal));
+        first.Run(string.Join('\n', steps).Replace("sudo ", "")).ShouldContain("Consistent as of");
         first.Run("kvctl export shop/").ShouldBe(shop);
         var numbers = first.Run("kvctl export n/ | jq -r '.key.utf8[2:]' | sort -n").Split('\n');
         numbers.ShouldBe(Enumerable.Range(1, numbers.Length).Select(number => $"{number}"));
@@ -58,8 +62,17 @@ internal sealed class BackupRunbookTests
     private static void AwaitCopy(SystemdHost host)
     {
         var now = host.Run("date -u +%FT%T.%3NZ");
-        Await("the copy has a newer restore point", () =>
-            host.Try($"kvctl snapshot list {Copy} --json | jq -se '[.[].restore_points[]] | max > \"{now}\"'").ExitCode == 0);
+        Await("a newer copy has succeeded", () =>
+            host.Try($"kvctl cluster status --json | jq -e '.backup_copy > \"{now}\"'").ExitCode == 0);
+    }
+
+    /// <summary>The guide's encrypted remote, with a directory in place of the bucket.</summary>
+    private static void InstallRemote(SystemdHost host)
+    {
+        const string Config = "/etc/kvd/rclone.conf";
+        var password = host.Run("rclone obscure test");
+        var remotes = new HowTo("back-up-and-restore.md")[Config];
+        host.Install(Config, remotes.Replace("s3:BUCKET/kvd", Copy).Replace("PASSWORD", password));
     }
 
     private static SystemdHost Deploy(SystemdCluster cluster, string secret)
@@ -78,8 +91,10 @@ internal sealed class BackupRunbookTests
     private static void StartLoadAndBackups(SystemdHost host)
     {
         const string Units = "/etc/systemd/system";
-        foreach (var path in (string[])["/usr/local/bin/kvd-copy", $"{Units}/kvd-copy.service", $"{Units}/kvd-snapshot-incremental.service.d/copy.conf"])
-            host.Install(path, new HowTo("back-up-and-restore.md")[path]);
+        host.Run("systemctl start kvd-snapshot-copy; systemctl show -P ActiveState kvd-snapshot-copy")
+            .ShouldBe("inactive", "without a remote, the unit is skipped");
+        InstallRemote(host);
+        host.Install("/etc/default/kvd-snapshot", "REMOTE=vault:\n");
         host.Install("/usr/local/bin/writer", "n=1\nwhile kvctl put n/$n $(date +%s) --quiet --timeout 30s; do n=$((n + 1)); sleep 0.02; done\n");
         host.Install($"{Units}/writer.service", "[Service]\nExecStart=/bin/sh /usr/local/bin/writer\n");
         host.Run($"install -d -o kvd -g kvd -m 750 {Copy}; systemctl daemon-reload; systemctl start writer kvd-snapshot-incremental.service");

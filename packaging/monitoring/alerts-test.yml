@@ -249,6 +249,32 @@ tests:
               summary: The newest restore point of kvd is 15m 0s old
               action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
 
+  - name: copies stop on a host with increments, pause on one without, and never succeed on a third
+    interval: 1m
+    input_series:
+      - series: kvd_backup_copy_timestamp_seconds{job="kvd", instance="a"}
+        values: 0x90
+      - series: kvd_restore_point_newest_timestamp_seconds{job="kvd", instance="a"}
+        values: 0+60x90
+      - series: kvd_backup_copy_timestamp_seconds{job="kvd", instance="b"}
+        values: 0x90
+      - series: kvd_backup_copy_timestamp_seconds{job="kvd", instance="c"}
+        values: -1800000000x90
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvdBackupCopyOld
+      - eval_time: 80m
+        alertname: KvdBackupCopyOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd, instance: a }
+            exp_annotations:
+              summary: The copy of the backups of a is 1h 20m 0s old
+              action: "On that host, 'journalctl -u kvd-snapshot-copy' says why."
+          - exp_labels: { severity: ticket, job: kvd, instance: c }
+            exp_annotations:
+              summary: The backups of c have no successful copy
+              action: "On that host, 'journalctl -u kvd-snapshot-copy' says why."
+
   - name: no increment ever succeeds
     interval: 1m
     input_series:

@@ -118,6 +118,20 @@ groups:
             {{- else }}The newest restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old{{ end }}
           action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
 
+      # A host with increments copies each minute, and one without them each night.
+      - alert: KvdBackupCopyOld
+        expr: >-
+          time() - kvd_backup_copy_timestamp_seconds > 2 * 86400
+          or (time() - kvd_backup_copy_timestamp_seconds > 3600 and kvd_restore_point_newest_timestamp_seconds)
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: >-
+            {{ if gt $value 1e9 }}The backups of {{ $labels.instance }} have no successful copy
+            {{- else }}The copy of the backups of {{ $labels.instance }} is {{ $value | humanizeDuration }} old{{ end }}
+          action: "On that host, 'journalctl -u kvd-snapshot-copy' says why."
+
       # The next increment replaces a broken chain, and the first snapshot takes a while.
       - alert: KvdBackupUnusable
         expr: kvd_backup_problem > 0

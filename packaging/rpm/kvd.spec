@@ -9,6 +9,7 @@ Packager: %{kvd_maintainer}
 # The programs load it at run time, so rpm does not find this dependency.
 Requires: libssl.so.3()(64bit)
 Requires(pre): /usr/bin/getent /usr/sbin/groupadd /usr/sbin/useradd
+Recommends: age rclone
 Provides: user(kvd) group(kvd)
 
 %description
@@ -46,7 +47,7 @@ done
 [ "$1" = 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
   systemctl stop kvd-snapshot.timer kvd-snapshot-incremental.timer kvd-snapshot.service kvd-snapshot-incremental.service \
-    kvd.service 'kvd@*.service' > /dev/null || true
+    kvd-snapshot-copy.service kvd.service 'kvd@*.service' > /dev/null || true
 fi
 if command -v systemctl > /dev/null; then
   systemctl --quiet --no-reload disable kvd.service kvd-snapshot.timer kvd-snapshot-incremental.timer || true

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Diagnostics;
@@ -132,18 +133,55 @@ internal sealed class BackupReportTests
         }
     }
 
+    [Test]
+    public void The_age_of_the_copy_is_shown()
+    {
+        (CopyState.Empty with { CopiedMs = Ms("04:02") }).Write(_folder.Path, Assert.Fail);
+        var state = Read("04:02:30");
+        var cluster = ClusterWith(state);
+        StatusDocument.Text(cluster, color: false).ShouldMatch("copy of the backups of .* is 30 s old");
+        using var json = StatusDocument.Json(cluster);
+        JsonElement.Parse(json.Finish().Span).GetProperty("backup_copy_age_ms").GetInt64().ShouldBe(30_000);
+        var check = MonitoringState.Of(cluster, null, default);
+        (check.Code, check.Line.Contains(" copy_age=30s")).ShouldBe((MonitoringState.Ok, true));
+        Metric("kvd_backup_copy_timestamp_seconds", state).ShouldBe(Ms("04:02") / 1000.0);
+    }
+
+    [TestCase("04:02", true, "is 30 s old, and the last attempt has failed")]
+    [TestCase("02:02", false, "The last successful copy of the backups")]
+    [TestCase("09:00", false, "have no successful copy")]
+    public void A_copy_that_has_failed_or_is_late_or_misdated_is_reported(string clock, bool hasFailed, string words)
+    {
+        (CopyState.Empty with { CopiedMs = Ms(clock), HasFailed = hasFailed }).Write(_folder.Path, Assert.Fail);
+        ShouldBeInStatus(Read("04:02:30"), words);
+    }
+
+    [Test]
+    public void A_corrupt_state_of_the_copy_is_reported([Values("", "{}", "null")] string text)
+    {
+        File.WriteAllText(_folder.PathOf(CopyState.FileName), text);
+        ShouldBeInStatus(Read("04:02:30"), "have no successful copy");
+    }
+
+    private static double Metric(string name, BackupState state) =>
+        MetricTable.Rows.Single(row => row.Name == name).Read(new NodeSample { Backup = state.Report }).Single().Value;
+
     private static void ShouldBeReported(BackupState state, string words)
+    {
+        ShouldBeInStatus(state, words);
+        Metric("kvd_backup_problem", state).ShouldBe(1);
+    }
+
+    private static void ShouldBeInStatus(BackupState state, string words)
     {
         var cluster = ClusterWith(state);
         StatusDocument.Remarks(cluster).ShouldContain(remark => remark.Contains(words));
         using var json = StatusDocument.Json(cluster);
-        System.Text.Json.JsonElement.Parse(json.Finish().Span)
+        JsonElement.Parse(json.Finish().Span)
             .GetProperty("backup_problems")[0].GetString()!.ShouldContain(words);
         var check = MonitoringState.Of(cluster, null, default);
         (check.Code, check.Line.Contains(words)).ShouldBe((MonitoringState.Warning, true));
         Diagnosis.Of(cluster, default).ShouldContain(finding => finding.What.Contains(words));
-        var metric = MetricTable.Rows.Single(row => row.Name == "kvd_backup_problem");
-        metric.Read(new NodeSample { Backup = state.Report }).Single().Value.ShouldBe(1);
     }
 
     private static ClusterHealth ClusterWith(BackupState state)

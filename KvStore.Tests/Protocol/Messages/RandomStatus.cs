@@ -63,8 +63,12 @@ internal static class RandomStatus
         FeatureLevel = (byte)r.Next(256),
         Counts = new RequestCounts(U64(r), U64(r), U64(r)),
         NewestSnapshotMs = U64(r),
-        Backup =
-            new BackupReport(U64(r), U64(r), r.Next(2) == 0, r.Next(2) == 0) { Problem = Text(r), Advice = Text(r) },
+        Backup = new BackupReport(U64(r), U64(r), r.Next(2) == 0, r.Next(2) == 0)
+        {
+            Problem = Text(r),
+            Advice = Text(r),
+            Copy = r.Next(2) == 0 ? null : new CopyReport(U64(r), U64(r), r.Next(2) == 0),
+        },
         AwaitedMembers = RandomList(r, 3, Text),
         Watchers = (uint)r.Next(),
         Leases = (uint)r.Next(),

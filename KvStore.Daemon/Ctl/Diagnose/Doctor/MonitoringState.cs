@@ -43,6 +43,8 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
         text.Append(HumanText.Invariant($" lag={cluster.Members.Max(member => member.LagMs) / 1000.0}s"));
         if (age is { } known)
             text.Append(HumanText.Invariant($" snapshot_age={(long)known.TotalSeconds}s;{(most is { } limit ? (long)limit.TotalSeconds : "")}"));
+        if (LastCopy.Newest(cluster)?.Age is { } copied)
+            text.Append(HumanText.Invariant($" copy_age={(long)copied.TotalSeconds}s"));
         foreach (var member in cluster.Members)
         {
             if (member.Status is not { } status) continue;

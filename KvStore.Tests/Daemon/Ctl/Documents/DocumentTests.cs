@@ -173,6 +173,7 @@ public sealed class DocumentTests
         }),
         ["snapshot-chain"] = () => new ChainDocument("/b/all.snapshot", Head.ClusterId, 12_345, [Samples.WallMs, Samples.WallMs + 60_000], null).Json(),
         ["restore"] = (Restored with { Tokens = ["shop"] }).Json,
+        ["snapshot-copy"] = new CopyDocument(2, 12_345, ["kvd-20261128T040000Z.snapshot"], []).Json,
         ["prefix-restore"] = new PrefixRestoreDocument([.. "a/"u8], 9, new(true, new(1, 2, 3, 6), []), End).Json,
         ["connect"] = () => ConnectDocument.Json("shop", "kvd://shop:SECRET@host1:7400,host2:7400,host3:7400/KEY"),
         ["secret"] = () => SecretDocument.Json([.. Enumerable.Range(0, 32).Select(number => (byte)number)]),

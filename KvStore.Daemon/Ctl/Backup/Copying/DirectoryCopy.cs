@@ -1,0 +1,126 @@
+using System.Text.RegularExpressions;
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Backup.Documents;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Backup.Copying;
+
+/// <summary>
+/// One run of `snapshot copy`. It copies the newest chain first, and the files of a chain one by one, so that the copy
+/// never has a gap. It lists only the top level of the remote, and takes the rest from the state of the last run. After
+/// a new snapshot, a failure or an interruption, it compares all chains, and applies the retention.
+/// </summary>
+/// <param name="record">Gets each new state.</param>
+internal sealed partial class DirectoryCopy(
+    string directory, Rclone remote, CopyState state, Action<CopyState> record, CtlContext context)
+{
+    /// <summary>After so long in older chains, the run returns to the newest one, which grows meanwhile.</summary>
+    private static readonly TimeSpan s_backlogTurn = TimeSpan.FromMinutes(1);
+
+    private readonly Dictionary<string, string> _lastFiles = new(state.LastFiles);
+    private readonly Dictionary<string, string> _problems = [];
+    private CopyState _state = state with { LastFiles = [] };
+    private Dictionary<string, long> _stored = [];
+    private int _files;
+    private long _bytes;
+
+    private TimeProvider Time => context.Streams.Time;
+
+    public async Task<CopyDocument> RunAsync()
+    {
+        record(_state);
+        try
+        {
+            var copied = await CopyAsync();
+            record(_state with { LastFiles = _lastFiles });
+            return copied;
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            record(_state with { HasFailed = true });
+            throw;
+        }
+    }
+
+    private static string NameOf(SnapshotChain chain) => Path.GetFileName(chain.SnapshotPath);
+
+    [GeneratedRegex(@"^kvd-upload-[0-9a-f]{16}\.part$")]
+    private static partial Regex Leftover();
+
+    private async Task<CopyDocument> CopyAsync()
+    {
+        var chains = SnapshotPath.ChainsIn(directory);
+        var comparesAll = !_lastFiles.Keys.ToHashSet().SetEquals(chains.Select(NameOf));
+        if (comparesAll) _lastFiles.Clear();
+        _stored = await remote.ListAsync("");
+        foreach (var name in _stored.Keys.Where(name => Leftover().IsMatch(name))) await remote.DeleteAsync(name);
+        while (!await TurnAsync(chains))
+        {
+            record(_state);
+            chains = SnapshotPath.ChainsIn(directory);
+            _stored = await remote.ListAsync("");
+        }
+
+        var deleted = comparesAll && _state.Keep is { } keep
+            ? await new RemotePruning(remote, _stored, context.Say).RunAsync(chains, keep) : [];
+        return new CopyDocument(_files, _bytes, deleted, [.. _problems.Values]);
+    }
+
+    /// <summary>Returns false if older chains have files left.</summary>
+    private async Task<bool> TurnAsync(SnapshotChain[] chains)
+    {
+        var beganMs = Time.GetUtcNow().ToUnixTimeMilliseconds();
+        await CopyChainAsync(chains[^1], isDue: () => false);
+        if (_problems.TryGetValue(NameOf(chains[^1]), out var problem))
+        {
+            await CopyOlderAsync(chains, isDue: () => false);
+            throw new KvException(KvError.BadFile, $"the newest restore point is not copied: {problem}")
+            {
+                Advice = "the remote keeps its files. Save a snapshot now: 'sudo systemctl start kvd-snapshot'",
+            };
+        }
+
+        var began = Time.GetTimestamp();
+        var isDone = await CopyOlderAsync(chains, isDue: () => Time.GetElapsedTime(began) > s_backlogTurn);
+        _state = _state with { CopiedMs = beganMs, HasFailed = false };
+        return isDone;
+    }
+
+    private async Task<bool> CopyOlderAsync(SnapshotChain[] chains, Func<bool> isDue)
+    {
+        foreach (var chain in Enumerable.Reverse(chains).Skip(1))
+            if (!await CopyChainAsync(chain, isDue)) return false;
+        return true;
+    }
+
+    /// <summary>Returns false if it has stopped early because the newest chain is due.</summary>
+    private async Task<bool> CopyChainAsync(SnapshotChain chain, Func<bool> isDue)
+    {
+        var copy = new ChainCopy(chain, remote, _stored);
+        var (files, problem) = await copy.PlanAsync(_lastFiles.GetValueOrDefault(NameOf(chain)));
+        if (problem is not null) _problems[NameOf(chain)] = problem;
+        var uploaded = 0;
+        foreach (var file in files)
+        {
+            await UploadAsync(new FileInfo(file.Path), copy.NameOf(file));
+            copy.Add(file);
+            uploaded++;
+            if (isDue()) break;
+        }
+
+        // The next run must find a conflict again.
+        _lastFiles[NameOf(chain)] = problem is null ? copy.LastFile : "";
+        return uploaded == files.Count;
+    }
+
+    private async Task UploadAsync(FileInfo file, string name)
+    {
+        var bytes = file.Length;
+        var part = $"kvd-upload-{Random.Shared.NextInt64():x16}.part";
+        await remote.UploadAsync(file, part, name, replaces: _stored.ContainsKey(name));
+        _stored[name] = bytes;
+        (_files, _bytes) = (_files + 1, _bytes + bytes);
+    }
+}
