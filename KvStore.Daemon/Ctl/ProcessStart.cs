@@ -18,6 +18,9 @@ internal static partial class ProcessStart
     public static int Run(string[] args, Func<string[], int> main)
     {
         PipeSignal.Ignore();
+
+        // If the parent has left SIGCHLD ignored, the runtime never learns that age, git or rclone has ended.
+        _ = ProcessSyscalls.SetHandler(ProcessSyscalls.SigChld, ProcessSyscalls.DefaultHandler);
         StandardDescriptors.Reserve();
         if (Guard.IsCalled(args)) return Guard.Run(args);
         foreach (var variable in s_authorities) _ = SetVariable(variable, "/dev/null", overwrite: 1);

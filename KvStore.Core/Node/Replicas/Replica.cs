@@ -1,5 +1,5 @@
 using KvStore.Core.Node.FastWrites.Replicas;
-using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.KeyHistories.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
@@ -33,7 +33,7 @@ internal sealed class Replica : IDisposable
     private readonly LeaderTransfer _transfer;
     private readonly FollowerTracker _followers;
     private ulong _lastTicks;
-    private Term _policiesTerm;
+    private FirstPolicies _firstPolicies;
     private long _uncommittedReported;
     private Term _durableTerm;
 
@@ -148,7 +148,8 @@ internal sealed class Replica : IDisposable
             return;
         }
 
-        if (write is { NoteBytes: > 0, IsDetached: false }) LogFirstPolicies();
+        if (write is { NoteBytes: > 0, IsDetached: false }
+            && _firstPolicies.EntryFor(Store, Context.Topology, _raft.Term) is { } policies) Propose(policies);
         var payload = write.Payload;
 
         // No peer has confirmed our clock, so count on from the last timestamp.
@@ -242,15 +243,6 @@ internal sealed class Replica : IDisposable
     public void ProposeCleanup(byte[] payload)
     {
         if (_admission.TakesRenewals) Propose(payload);
-    }
-
-    /// <summary>A manual change right after the bootstrap may come before the retention has logged its policy.</summary>
-    private void LogFirstPolicies()
-    {
-        var topology = Context.Topology;
-        if (!topology.Histories.HasManual || Store.Policies is { Version: > 0 } || _policiesTerm == _raft.Term) return;
-        _policiesTerm = _raft.Term;
-        Propose(KeyHistoryPolicyEntry.Of(topology.Histories with { Version = topology.Version }));
     }
 
     public void CheckQuorum(ReplicaId[] active) => _raft.CheckQuorum(active, _shard.NowMs);

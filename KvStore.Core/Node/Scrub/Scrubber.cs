@@ -54,7 +54,7 @@ internal sealed class Scrubber
         /// <summary>The result of the last comparison, or null while it runs.</summary>
         public Agreement? Result { get; set; }
 
-        /// <summary>When the last comparison that has ended began, if its replicas were equal. Otherwise 0.</summary>
+        /// <summary>When the last comparison that has ended began, if its replicas were equal. 0 if not, or after a request.</summary>
         public long EqualNs { get; set; }
 
         public int Failures { get; set; }
@@ -101,6 +101,7 @@ internal sealed class Scrubber
             {
                 if (!Leads(held) || (!node.IsNone && held.Status.Configuration.ReplicaOn(node) is null)) continue;
                 var schedule = _schedules[held.Id.Value] ??= NewSchedule();
+                if (schedule.BegunNs < fromNs) schedule.EqualNs = 0;
                 if (schedule.BegunNs < fromNs) (schedule.DueNs, schedule.IsRequested) = (Math.Min(schedule.DueNs, _context.NowNs), true);
                 else if (schedule.Result is not (null or Agreement.Equal)) schedule.DueNs = Math.Min(schedule.DueNs, schedule.BegunNs + RetryNs);
                 partitions.Add(new PartitionRepair(held.Id.Value, StateOf(held.Status, schedule, fromNs)));
@@ -152,7 +153,7 @@ internal sealed class Scrubber
         var result = schedule.BegunNs >= fromNs && !schedule.IsRequested ? schedule.Result : null;
 
         // If a pass takes longer than the interval, some partition is always being read again.
-        var isRepeated = _round?.Schedule == schedule && schedule.EqualNs >= fromNs && !schedule.IsRequested;
+        var isRepeated = _round?.Schedule == schedule && schedule.EqualNs >= fromNs;
         return result == Agreement.Equal || isRepeated ? RepairState.Equal
             : _round?.Schedule == schedule ? RepairState.Reading
             : result == Agreement.NoMajority ? RepairState.NoMajority

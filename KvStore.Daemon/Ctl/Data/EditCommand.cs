@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Runtime.InteropServices;
-using System.Text.Json;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -130,26 +129,13 @@ internal sealed class EditCommand : CtlCommand
     {
         var trimmed = before.Span.TrimEnd(Blanks);
         if (!trimmed.IsEmpty && after.AsSpan().TrimEnd(Blanks).IsEmpty) return "file is empty";
-        if (trimmed is not [.., (byte)'}' or (byte)']'] || BrokenLineOf(before) is not null) return null;
-        return BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
+        if (trimmed is not [.., (byte)'}' or (byte)']'] || Input.JsonSyntax.BrokenLineOf(before) is not null) return null;
+        return Input.JsonSyntax.BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
     }
 
     private static async Task ConfirmAsync(string mistake, CtlContext context)
     {
         if (context.Streams is not { InIsTerminal: true, ErrorIsTerminal: true }) throw new UsageException($"the {mistake}: correct it, or give --force");
         await Confirmation.AskAsync(context, $"The {mistake}. Save it anyway?");
-    }
-
-    private static long? BrokenLineOf(ReadOnlyMemory<byte> text)
-    {
-        try
-        {
-            JsonDocument.Parse(text.Span is [0xEF, 0xBB, 0xBF, ..] ? text[3..] : text).Dispose();
-            return null;
-        }
-        catch (JsonException e)
-        {
-            return (e.LineNumber ?? 0) + 1;
-        }
     }
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
@@ -23,6 +24,8 @@ internal sealed class SyncCommand : CtlCommand
         Parameters.Flag("--tracked", "for a directory in a git work tree: take only the files that git tracks");
     private readonly Option<bool> _strict = Parameters.Flag(
         "--strict", "write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets");
+    private readonly Option<string?> _message =
+        Parameters.Text("--message", "TEXT", "a note for the history, such as a commit id");
     private readonly PlanOptions _plan = new();
 
     private readonly Option<string?> _format = Parameters.Word<string?>(
@@ -34,12 +37,19 @@ internal sealed class SyncCommand : CtlCommand
         Arguments.Add(_source);
         Arguments.Add(_prefix);
         _format.CompletionSources.Add("env", "dotenv");
-        AddOptions(_prune, _exclude, _tracked, _strict, _trim, _plan.Plan, _check, _plan.Diff, _format, _plan.Yes);
+        AddOptions(_prune, _exclude, _tracked, _strict, _trim, _plan.Plan, _check, _plan.Diff, _plan.ShowSecrets, _format, _message, _plan.Yes);
     }
 
     public override string Details =>
         "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
         + "It skips .git, and leaves records with a lease alone.";
+
+    public override string ManualMessage(ParseResult parse)
+    {
+        var message = parse.GetValue(_message) ?? "";
+        return Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message
+            : throw new UsageException($"--message has at most {Author.MaxMessageBytes} bytes: shorten it");
+    }
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -70,7 +80,7 @@ internal sealed class SyncCommand : CtlCommand
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
         if (prunes) await source.ProtectAsync(plan);
         writes.AddRange(plan.End(prunes));
-        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
+        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks, OffersUndo = true }.RunAsync(writes);
         return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
     }
 }

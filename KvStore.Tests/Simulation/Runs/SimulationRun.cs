@@ -130,7 +130,11 @@ internal sealed class SimulationRun : IDisposable
         foreach (var stop in _nemesis.Stops) _violations.Add(new Violation("stop", stop));
         foreach (var refusal in _nemesis.Refusals) _violations.Add(new Violation("start", refusal));
         if (!isAtRest)
-            _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}\n{Pending()}"));
+        {
+            var afterMs = (_cluster.World.NowNs - _healedNs) / NsPerMs;
+            _violations.Add(new Violation("rest", $"not at rest {afterMs} ms after all was healed:\n{Standing()}\n{Pending()}"));
+        }
+
         return isAtRest ? FinalState.Read(_cluster.Running) : [];
     }
 

@@ -19,12 +19,24 @@ internal sealed class ManualHistoryTests
         scene.Put("shop/b", "program");
         scene.Put("shop/d", "program");
 
-        var undo = deletion.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", "", StringComparison.Ordinal).Split(' ');
-        var run = await scene.RunAsync(undo);
+        var run = await scene.RunAsync(UndoOf(deletion));
 
         run.Code.ShouldBe(10, run.Error);
         run.Error.ShouldContain("a program has written 'shop/b' since");
         "abcd".Select(name => scene.ValueOf($"shop/{name}")).ShouldBe(["old", "program", "old", "program"]);
+    }
+
+    [Test]
+    public async Task A_sync_into_the_wrong_prefix_has_its_message_and_prints_its_rollback()
+    {
+        await using var scene = Scene();
+        scene.Put("{shop}/kept", "old");
+        scene.Wait(100);
+        var sync = await scene.RunAsync("sync", WriteFile(scene, "WRONG=1"), "{shop}/", "--prune", "--message", "commit 1a2b");
+
+        (await scene.RunAsync("history", "show", "--prefix", "{shop}/")).Out.ShouldContain("operator (admin) from kvctl: commit 1a2b");
+        (await scene.RunAsync(UndoOf(sync))).Code.ShouldBe(0);
+        (scene.ValueOf("{shop}/kept"), scene.ValueOf("{shop}/WRONG")).ShouldBe(("old", null));
     }
 
     [Test]
@@ -150,9 +162,12 @@ internal sealed class ManualHistoryTests
         return scene;
     }
 
+    private static string[] UndoOf(CtlRun run) =>
+        run.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", "", StringComparison.Ordinal).Split(' ');
+
     private static string WriteFile(UndoScene scene, string text)
     {
-        var path = Path.Combine(scene.Folder, "records.jsonl");
+        var path = Path.Combine(scene.Folder, "source");
         File.WriteAllText(path, text);
         return path;
     }
