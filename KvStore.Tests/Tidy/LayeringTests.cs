@@ -190,7 +190,7 @@ public sealed partial class LayeringTests
 
     private static string? FeatureOf(string pathOrNamespace) => Features.FirstOrDefault($"{pathOrNamespace.Replace('/', '.')}.".StartsWith);
 
-    /// <summary>The store calls its features. Of kvctl, only the tree of commands and the list of schemas do.</summary>
+    /// <summary>The store may use any feature. In kvctl, Framework and Shared may use none.</summary>
     private static IEnumerable<string> ForeignUses(SourceFile file)
     {
         var own = FeatureOf(file.Path);

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Cluster;
 
 /// <summary>`node admit` and `cluster acknowledge`: an operator accepts that acknowledged writes may be missing.</summary>
-internal sealed class AcceptCommand(AcceptedRisk risk, string name, string description, string example) : OrderCommand(name, description, example)
+internal sealed class AcceptCommand(AcceptedRisk risk, string name, string description, string example) : AdminCommand(name, description, example)
 {
     public static AcceptCommand Admit() => new(AcceptedRisk.Clone, "admit", "force the local node to use its cloned data", "sudo kvctl node admit");
 

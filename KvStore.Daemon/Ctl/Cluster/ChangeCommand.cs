@@ -64,7 +64,7 @@ internal abstract class ChangeCommand : CtlCommand
         var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         context.Names = new NodeNames(topology);
         var reply = await client.Admin.ChangeAsync(request, cancellation: context.Interrupted);
-        context.Print(ChangeDocument.Json(reply, request.IsPlan), ChangeDocument.Text(reply, request.IsPlan));
+        context.Print(ClusterChangeDocument.Json(reply, request.IsPlan), ClusterChangeDocument.Text(reply, request.IsPlan));
         return (reply, [.. topology.Members.Select(member => member.Address)]);
     }
 }

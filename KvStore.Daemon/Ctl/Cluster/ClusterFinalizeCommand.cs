@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Cluster;
 
 /// <summary>`cluster finalize-upgrade`: raises the feature level, after which the old release can no longer run in the cluster.</summary>
-internal sealed class ClusterFinalizeCommand() : OrderCommand("finalize-upgrade", "enable the features of the new release", "kvctl cluster finalize-upgrade")
+internal sealed class ClusterFinalizeCommand() : AdminCommand("finalize-upgrade", "enable the features of the new release", "kvctl cluster finalize-upgrade")
 {
     public override string Details =>
         "Raises the cluster's feature level after all nodes are upgraded. Afterwards the nodes cannot be downgraded. "
@@ -15,7 +15,7 @@ internal sealed class ClusterFinalizeCommand() : OrderCommand("finalize-upgrade"
     {
         await using var client = await context.ConnectAsync();
         var reply = await client.Admin.ChangeAsync(new ChangeRequest.FinalizeUpgrade(), cancellation: context.Interrupted);
-        context.Print(ChangeDocument.Json(reply, isPlan: false), "Upgrade finalized: all features of this release are enabled.\n");
+        context.Print(ClusterChangeDocument.Json(reply, isPlan: false), "Upgrade finalized: all features of this release are enabled.\n");
         return ExitCode.Done;
     }
 }

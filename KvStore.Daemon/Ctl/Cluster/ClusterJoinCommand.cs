@@ -49,7 +49,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
         // A member that is replaced at its own address is removed at once.
         var replaced = joined.Operation is { Kind: OperationKind.Replace } replace ? replace.Node : -1;
         if (joined.Nodes.Any(node => node.Node == replaced))
-            context.Print(HumanText.Wrap($"Clients must learn the new address. {ChangeDocument.UpdateAddresses}"));
+            context.Print(HumanText.Wrap($"Clients must learn the new address. {ClusterChangeDocument.UpdateAddresses}"));
         try
         {
             await using var client = await context.ConnectAsync(context.ClientOptions with { CoordinatorOnly = true });

@@ -8,7 +8,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Cluster;
 
 /// <summary>`cluster rotate-key`: replaces a cluster key that may have leaked, for example with the disk of a former member.</summary>
-internal sealed class ClusterRotateKeyCommand : OrderCommand
+internal sealed class ClusterRotateKeyCommand : AdminCommand
 {
     private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old key, once all clients have new connection strings");
     private readonly Option<bool> _force =
@@ -32,7 +32,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
         await client.Admin.ChangeKeyAsync(request, cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.IsChangingKey != request.EndsOlder, context.Interrupted);
         context.Print(
-            KeyDocument.Json(isChanging: !request.EndsOlder),
+            KeyRotationDocument.Json(isChanging: !request.EndsOlder),
             request.EndsOlder ? "The old key is retired. Earlier invitations and connection strings are no longer valid.\n" : Next(survey.Known));
         return ExitCode.Done;
     }

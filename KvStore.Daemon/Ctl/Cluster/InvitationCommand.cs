@@ -43,11 +43,11 @@ internal abstract class InvitationCommand : CtlCommand
     {
         if (reply is { Invitation: "", Operation: { } done })
         {
-            return ChangeDocument.Text(new ChangeReply { Version = 0, Operation = done }, isPlan: false)
+            return ClusterChangeDocument.Text(new ChangeReply { Version = 0, Operation = done }, isPlan: false)
                 + "To add another node, run 'sudo kvctl cluster invite'.\n";
         }
 
-        var clients = $"If the new node has another address, clients must learn it. {ChangeDocument.UpdateAddresses}";
+        var clients = $"If the new node has another address, clients must learn it. {ClusterChangeDocument.UpdateAddresses}";
         return (replaced.Length == 0 ? "" : $"{HumanText.Wrap(clients)}\n") + InitDocument.Text(reply);
     }
 

@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Cluster;
 
 /// <summary>`node drain`: a node transfers its leadership and replicates its fast writes. It avoids leading until it restarts.</summary>
-internal sealed class NodeDrainCommand : OrderCommand
+internal sealed class NodeDrainCommand : AdminCommand
 {
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(100);
 

@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 /// <summary>
 /// `gc forget`: stops keeping tombstones for a removed node that will never return. It takes an ID, because the host may have rejoined under the same name.
 /// </summary>
-internal sealed class GcForgetCommand : OrderCommand
+internal sealed class GcForgetCommand : AdminCommand
 {
     private readonly Argument<string> _number = Parameters.Operand("NUMBER", "ID of the removed node, from 'kvctl gc why'");
 
@@ -28,7 +28,7 @@ internal sealed class GcForgetCommand : OrderCommand
         var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var former = topology.Former.FirstOrDefault(former => TextOf(former.Node) == word) ?? throw Unknown(word, topology);
         var reply = await client.Admin.ChangeAsync(new ChangeRequest.Forget(former.Node), cancellation: context.Interrupted);
-        context.Print(ChangeDocument.Json(reply, isPlan: false), $"Tombstones are no longer kept for {former.Name} (node {former.Node}).\n");
+        context.Print(ClusterChangeDocument.Json(reply, isPlan: false), $"Tombstones are no longer kept for {former.Name} (node {former.Node}).\n");
         return ExitCode.Done;
     }
 

@@ -12,7 +12,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.History;
 
 /// <summary>`history enable PREFIX`: begins to record the changes of keys, or changes the limits.</summary>
-internal sealed class HistoryEnableCommand : OrderCommand
+internal sealed class HistoryEnableCommand : AdminCommand
 {
     private readonly PolicyScope _scope = new("start of the keys");
 
@@ -77,7 +77,7 @@ internal sealed class HistoryEnableCommand : OrderCommand
 }
 
 /// <summary>`history disable PREFIX`: ends the recording, and drops what was recorded.</summary>
-internal sealed class HistoryDisableCommand : OrderCommand
+internal sealed class HistoryDisableCommand : AdminCommand
 {
     private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
     private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal");

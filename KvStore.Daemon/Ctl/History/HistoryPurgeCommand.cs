@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.History;
 
 /// <summary>`history purge`: drops the past values of a key, or of the keys with a prefix.</summary>
-internal sealed class HistoryPurgeCommand : OrderCommand
+internal sealed class HistoryPurgeCommand : AdminCommand
 {
     private const int AtOnce = 32;
 

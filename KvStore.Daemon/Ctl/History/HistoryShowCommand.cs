@@ -36,7 +36,7 @@ internal sealed class HistoryShowCommand : CtlCommand
         await using var client = await context.ConnectAsync();
         var sinceMs = since is null ? 0 : (await HistoryPoint.OfAsync(_since.Name, since, client, name, context)).TimeMs;
         var reader = await client.HistoryReaderAsync(context.Interrupted);
-        var table = new ChangeTable
+        var table = new KeyHistoryTable
         {
             HasKeys = !isKey,
             HasValues = !parse.GetValue(_diff),

@@ -10,7 +10,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Tokens;
 
 /// <summary>`token create`: creates an access token for a secured cluster.</summary>
-internal sealed class TokenCreateCommand : OrderCommand
+internal sealed class TokenCreateCommand : AdminCommand
 {
     private readonly Argument<string> _name =
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");

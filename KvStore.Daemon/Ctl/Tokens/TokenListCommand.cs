@@ -6,7 +6,7 @@ using KvStore.Protocol.Health;
 namespace KvStore.Daemon.Ctl.Tokens;
 
 /// <summary>`token list`: lists the tokens and their connections.</summary>
-internal sealed class TokenListCommand() : OrderCommand("list", "list tokens with their roles and connections", "sudo kvctl token list")
+internal sealed class TokenListCommand() : AdminCommand("list", "list tokens with their roles and connections", "sudo kvctl token list")
 {
     public override bool IsForOwnNode(ParseResult parse) => true;
 

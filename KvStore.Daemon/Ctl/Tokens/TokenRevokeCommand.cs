@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Tokens;
 
 /// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
-internal sealed class TokenRevokeCommand : OrderCommand
+internal sealed class TokenRevokeCommand : AdminCommand
 {
     private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
@@ -34,7 +34,7 @@ internal sealed class TokenRevokeCommand : OrderCommand
         catch (KvException missing) when (missing.Code == KvError.NotFound && parse.GetValue(_ifPresent))
         {
             reply = new ChangeReply { Version = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Version };
-            context.Print(ChangeDocument.Json(reply, isPlan: false).Flag("changed", false), "There is no such token, so nothing has changed.\n");
+            context.Print(ClusterChangeDocument.Json(reply, isPlan: false).Flag("changed", false), "There is no such token, so nothing has changed.\n");
             return ExitCode.Done;
         }
 
@@ -46,7 +46,7 @@ internal sealed class TokenRevokeCommand : OrderCommand
                 + $"{(silent.Count == 1 ? "it serves" : "they serve")} this client, and what it writes there is merged later.");
         }
 
-        context.Print(ChangeDocument.Json(reply, isPlan: false).Flag("changed", true), $"{name} is revoked. Its connections close within a second.\n");
+        context.Print(ClusterChangeDocument.Json(reply, isPlan: false).Flag("changed", true), $"{name} is revoked. Its connections close within a second.\n");
         return ExitCode.Done;
     }
 }

@@ -8,7 +8,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Tokens;
 
 /// <summary>`token rotate`: issues a new secret for a token. The old one stays valid until the operator passes --finish.</summary>
-internal sealed class TokenRotateCommand : OrderCommand
+internal sealed class TokenRotateCommand : AdminCommand
 {
     private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old secret, once all clients have the new connection string");

@@ -50,6 +50,7 @@ _kvctl() {
         --format) COMPREPLY=($(compgen -W 'env kvd' -- "$cur")); return ;;
         --offset) return ;;
         --exclude) return ;;
+        --message) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -100,9 +101,9 @@ _kvctl() {
         'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --show-secrets --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --show-secrets --format --message --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'edit') asks=keys words='--force --diff --show-secrets --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --show-secrets --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history list') asks=keys words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;

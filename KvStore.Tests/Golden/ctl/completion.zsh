@@ -42,6 +42,7 @@ _kvctl() {
         --format) compadd -- env kvd; return ;;
         --offset) return ;;
         --exclude) return ;;
+        --message) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -302,7 +303,9 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--check:as --plan, but exit with 10 if anything differs'
             '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--format:for a file\: env (default) or dotenv, as for import'
+            '--message:a note for the history, such as a commit id'
             '--yes:do not ask on a terminal before keys are deleted'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
@@ -1010,8 +1013,8 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot copy') offers=(
-            '--keep:after copying, delete all but the N newest snapshots in REMOTE, unless DIR has them'
-            '--track:record the copy in DIR, so that the node reports its age, and later runs list less'
+            '--keep:delete all but the N newest snapshots in REMOTE, unless DIR has them'
+            '--track:record the copy in DIR, for the node to report its age, and to save requests'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs ignore the variable'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'

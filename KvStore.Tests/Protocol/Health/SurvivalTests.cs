@@ -109,7 +109,7 @@ internal sealed class SurvivalTests
     public void A_plan_says_what_the_cluster_survives_afterwards()
     {
         var regrouping = Reported.PlanOf(Grown(), new ChangeRequest.Rearrange { Regroups = true });
-        ChangeDocument.Text(regrouping, isPlan: true).ReplaceLineEndings(" ").ShouldContain(
+        ClusterChangeDocument.Text(regrouping, isPlan: true).ReplaceLineEndings(" ").ShouldContain(
             "Afterwards, the cluster survives the loss of any one node and 9 of 15 pairs of nodes.");
         Survival.Planned(Reported.PlanOf(Reported.Cluster("-----", "n5"), new ChangeRequest.Repair([])).Topology!)
             .Afterwards.ShouldContain("the loss of any one further node, but not of two");

@@ -107,7 +107,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
 
     private LeaseQuota QuotaOf(ReadOnlySpan<byte> name) => name.SequenceEqual(EtcdKeys.Prefix) ? _etcdQuota : _quota;
 
-    /// <summary>The time of the slice is not used, because the entry may have arrived after the slice began.</summary>
+    /// <summary>It reads the clock again, because the shard's cached time may be older than the entry.</summary>
     private void Start(Lease lease)
     {
         Stop(lease.Id);
@@ -126,7 +126,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         _nextDueNs = long.MaxValue;
         var left = RevocationsPerTick;
 
-        // Renewals wait behind a large entry. They get a second to catch up, but a busy queue keeps no lease for ever.
+        // Renewals wait behind a large entry. A revocation then waits for them, for at most a second.
         var dueByNs = replica.Applies.LastLongWaitNs > nowNs - SecondNs ? nowNs - GraceNs : nowNs;
         foreach (var timer in _timers.Values)
         {

@@ -38,7 +38,7 @@ public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeas
             {
                 using var system = Coordinator.Reads.PinSystem(Partition);
                 using var records = Coordinator.Reads.PinAny(Partition);
-                Send(FrameType.LeasesReply, LeaseListing.Page(system, records, request, remainingMs).Encode);
+                Send(FrameType.LeasesReply, LeasePage.Of(system, records, request, remainingMs).Encode);
             });
         }
     }

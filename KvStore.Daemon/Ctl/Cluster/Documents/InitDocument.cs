@@ -34,7 +34,8 @@ internal static class InitDocument
     {
         var nodes = string.Join(", ", reply.Nodes.Select(node => $"{node.Name} {node.Address}"));
         if (reply.IsMember && reply.Invitation.Length > 0) return $"On the new host, {HowToJoin(reply)}";
-        if (reply.IsMember) return $"The cluster has {reply.Size} nodes: {nodes}\n{(reply.Operation is { } operation ? ChangeDocument.Begun(operation) : "")}";
+        var begun = reply.Operation is { } operation ? ClusterChangeDocument.Begun(operation) : "";
+        if (reply.IsMember) return $"The cluster has {reply.Size} nodes: {nodes}\n{begun}";
         var missing = reply.Size - reply.Nodes.Count;
         var others = missing == 1 ? "one more node" : $"{missing} more nodes";
         if (reply.Invitation.Length == 0) return $"Joined so far: {nodes}. The cluster is waiting for {others}.\n";

@@ -125,12 +125,12 @@ public sealed class DocumentTests
         ["whoami"] = () => CallerDocument.Json(
             "n1", isSecured: true, new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()] }),
         ["prefix"] = () => PrefixDocument.Json("shop/orders/"u8),
-        ["key"] = () => KeyDocument.Json(isChanging: true),
+        ["key"] = () => KeyRotationDocument.Json(isChanging: true),
         ["gc"] = () => GcDocument.Json(s_collection, s_names, Samples.WallMs),
         ["stop"] = () => StopDocument.Json(StopSafety.Of(HealthSamples.Healthy, [3])),
         ["stop-refused"] = () => StopDocument.Json(StopSafety.Of(HealthSamples.Degraded, [2])),
         ["wipe-refused"] = () => StopDocument.Json(StopSafety.WithoutData(HealthSamples.Degraded, [3])),
-        ["change"] = () => ChangeDocument.Json(Samples.Change, isPlan: false),
+        ["change"] = () => ClusterChangeDocument.Json(Samples.Change, isPlan: false),
         ["op"] = () => OperationDocument.Json(OperationProgress.Of(Samples.Joining, HealthSamples.Moving)),
         ["op-done"] = () => OperationDocument.Json(OperationProgress.Of(Samples.Replaced, HealthSamples.Moving)),
         ["conflict"] = () => ConflictDocument.Json(Samples.Conflict, s_names),
@@ -207,11 +207,11 @@ public sealed class DocumentTests
         ["wipe"] = () =>
             StopDocument.Text(StopSafety.WithoutData(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [3]))
             + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [2, 3])),
-        ["change"] = () => ChangeDocument.Text(Samples.Change, isPlan: false),
-        ["change-repeated"] = () => ChangeDocument.Text(Samples.Change with { Ended = [], Replicas = 0, Bytes = 0 }, isPlan: false),
-        ["change-done"] = () => ChangeDocument.Text(new ChangeReply { Version = 12, Operation = Samples.Replaced }, isPlan: true),
+        ["change"] = () => ClusterChangeDocument.Text(Samples.Change, isPlan: false),
+        ["change-repeated"] = () => ClusterChangeDocument.Text(Samples.Change with { Ended = [], Replicas = 0, Bytes = 0 }, isPlan: false),
+        ["change-done"] = () => ClusterChangeDocument.Text(new ChangeReply { Version = 12, Operation = Samples.Replaced }, isPlan: true),
         ["change-plan"] = () =>
-            ChangeDocument.Text(
+            ClusterChangeDocument.Text(
                 Samples.Change with { GivenUp = "n4 cannot be reached. Fast writes that only it has are missing until it starts" }, isPlan: true),
         ["op"] = () =>
             OperationDocument.Text(OperationProgress.Of(Samples.Joining, HealthSamples.Moving))

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Leases.StateMachine;
 
 /// <summary>Describes the leases of a partition for operators.</summary>
-internal static class LeaseListing
+internal static class LeasePage
 {
     /// <summary>A page ends after it has this size.</summary>
     private const int PageBytes = 1 << 20;
@@ -17,7 +17,7 @@ internal static class LeaseListing
     /// <param name="records">A view of its user records.</param>
     /// <param name="remainingMs">By id. A lease that the primary does not time yet has its whole time to live.</param>
     /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
-    public static LeasesReply Page(in ReadView system, in ReadView records, LeasesRequest request, Dictionary<ulong, long> remainingMs)
+    public static LeasesReply Of(in ReadView system, in ReadView records, LeasesRequest request, Dictionary<ulong, long> remainingMs)
     {
         var found = new List<LeaseInfo>();
         var (bytes, lookups) = (0, 0);

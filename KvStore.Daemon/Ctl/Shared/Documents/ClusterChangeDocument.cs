@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Shared.Documents;
 
 /// <summary>The effect of a cluster change, or of its dry run.</summary>
-internal static class ChangeDocument
+internal static class ClusterChangeDocument
 {
     public const string Schema = "kvd.change/1";
 

@@ -3,7 +3,7 @@ using KvStore.Daemon.Reporting;
 namespace KvStore.Daemon.Ctl.Cluster.Documents;
 
 /// <summary>The state of a cluster key rotation.</summary>
-internal static class KeyDocument
+internal static class KeyRotationDocument
 {
     public const string Schema = "kvd.key/1";
 

@@ -8,7 +8,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.History.Documents;
 
 /// <summary>The table of `history show`, newest first. On a terminal it has local times, and fits the width.</summary>
-internal sealed class ChangeTable
+internal sealed class KeyHistoryTable
 {
     private const int ShownBytes = 200;
 
