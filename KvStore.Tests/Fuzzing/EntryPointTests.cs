@@ -20,6 +20,8 @@ public sealed partial class EntryPointTests
     private static readonly Dictionary<string, string> NotFuzzed = new()
     {
         ["PeerProof.Matches"] = "compares two byte strings of any length and decodes nothing",
+        ["CopyState.Read"] = "System.Text.Json decodes the file",
+        ["Rclone.ReadHeadAsync"] = "fetches the head of a snapshot, whose decoder is a target",
         ["WalInspection.Replay"] = "reads as WalInspection.Inspect does, which is a target",
         ["WalInspection.Read"] = "reads a single record by EntryReader",
         ["OldWalWrites.Read"] = "reads a log by WalInspection.Replay",
