@@ -75,13 +75,12 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         };
     }
 
-    /// <summary>Writes u8 1 and a <see cref="Message"/> at the end of a frame or an element, where older releases ignore it.</summary>
+    /// <summary>Writes u8 1 = manual, and then the <see cref="Message"/> at the end of a frame or an element, where older releases ignore it.</summary>
     public static void AppendMessage(ref WireWriter writer, string? message)
     {
-        if (message is null) return;
-        writer.Bool(true);
-        writer.String(message);
+        writer.Bool(message is not null);
+        if (message is not null) writer.String(message);
     }
 
-    public static string? MessageAtEnd(ref WireReader reader) => reader.Remaining > 0 && reader.ReadBool() ? reader.ReadString() : null;
+    public static string? MessageAtEnd(ref WireReader reader) => reader.ReadBool() ? reader.ReadString() : null;
 }

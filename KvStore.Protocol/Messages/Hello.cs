@@ -17,7 +17,7 @@ public enum ConnectionRole : byte
 /// <code>
 /// "KVD1", u8 min version, u8 max version, u8 role, u8 lane, u16 node (0 = none), u128 cluster id (0 = any),
 /// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level,
-/// string user, and only from a client that makes manual changes: u8 1, string message
+/// string user, u8 1 = manual changes, and only then string message
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -290,7 +290,7 @@ internal sealed class KeyHistoryTests(bool isCold)
     private KeyHistoryReply Page(HistoryScope scope, string prefix)
     {
         using var view = _store.PinBoth();
-        return new KeyHistoryPage(view, new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix)), ClockJumps.None, _nowMs).Read();
+        return new KeyHistoryPage(view, new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix)), ClockJumps.None, _nowMs, HistoryPolicies.None).Read();
     }
 
     private KeyHistory History(string key) => Page(HistoryScope.Key, key).Keys.ShouldHaveSingleItem();

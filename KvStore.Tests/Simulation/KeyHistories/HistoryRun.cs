@@ -112,7 +112,7 @@ internal sealed class HistoryRun : IDisposable
 
     /// <summary>The comparison goes by log times, so it knows of no clock jump.</summary>
     private static KeyHistoryReply Read(PartitionView view, KeyHistoryRequest request) =>
-        new KeyHistoryPage(view, request, ClockJumps.None, long.MaxValue / 2).Read();
+        new KeyHistoryPage(view, request, ClockJumps.None, long.MaxValue / 2, HistoryPolicies.None).Read();
 
     private string AnyKey() => $"{Prefix}{(_random.Chance(1, 2) ? "{a}" : "b")}{_random.Next(12)}";
 

@@ -39,7 +39,7 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
             // The topology lists a jump only some seconds after the start.
             var jumps = node.Clock.Unreported.Where(seen => seen.IsInDowntime)
                 .Aggregate(node.Topology.Jumps, (listed, seen) => listed.With(seen));
-            var page = new KeyHistoryPage(view, request, jumps, node.Clock.WallMs).Read();
+            var page = new KeyHistoryPage(view, request, jumps, node.Clock.WallMs, node.Topology.Histories).Read();
             if (request.Scope == HistoryScope.Prefix && Coordinator.Reads.Status(Partition)?.Usage is { } usage)
                 page = page with { Room = usage.KeyHistoryRoom };
             if (request.Scope == HistoryScope.Policies)

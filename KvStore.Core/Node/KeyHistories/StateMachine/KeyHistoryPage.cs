@@ -10,12 +10,13 @@ namespace KvStore.Core.Node.KeyHistories.StateMachine;
 /// <summary>Answers a <see cref="KeyHistoryRequest"/> from a pinned state. It may block on the disk.</summary>
 /// <remarks>The store has log times. The request and the reply have the times of the cluster's clock.</remarks>
 /// <param name="clockMs">What that clock shows now.</param>
-internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest request, ClockJumps jumps, long clockMs)
+/// <param name="wanted">The policies of the topology.</param>
+internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest request, ClockJumps jumps, long clockMs, HistoryPolicies wanted)
 {
     /// <summary>A page ends after it has read so many bytes.</summary>
     private const int PageBytes = 1 << 20;
 
-    private readonly HistoryPolicies _policies = PoliciesOf(view, request);
+    private readonly HistoryPolicies _policies = PoliciesOf(view, request, wanted, clockMs);
     private readonly List<KeyHistory> _keys = [];
     private long _bytes;
 
@@ -31,9 +32,12 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
     private long NowMs => HybridTime.MsOf(view.Records.LogTime);
 
-    private static HistoryPolicies PoliciesOf(PartitionView view, KeyHistoryRequest request)
+    private static HistoryPolicies PoliciesOf(PartitionView view, KeyHistoryRequest request, HistoryPolicies wanted, long clockMs)
     {
         var all = KeyHistoryState.PoliciesIn(view.System);
+
+        // A partition that has logged no policy yet logs the manual one before its first manual change.
+        if (all.Version == 0 && wanted.HasManual) all = all.With(wanted.All[0] with { CompleteMs = clockMs });
         return all.For(request.IncludesManual).Within(request.Prefix) with { Version = all.Version };
     }
 

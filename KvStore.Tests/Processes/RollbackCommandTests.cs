@@ -13,7 +13,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>Key histories, their authors and rollbacks, through all listeners of a secured cluster.</summary>
 [TestFixture]
 [NonParallelizable]
-internal sealed class OldCopyTests
+internal sealed class RollbackCommandTests
 {
     private KvdCluster _cluster = null!;
     private KvClient _client = null!;
@@ -23,6 +23,9 @@ internal sealed class OldCopyTests
     public async Task Start()
     {
         _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
+
+        // These tests are about the policies of prefixes, also where no policy applies.
+        _cluster.Done("history", "disable", "--manual");
         _token = _cluster.OutputOf("token", "create", "deploy");
         _client = await KvClient.ConnectAsync(_token);
     }
@@ -232,7 +235,7 @@ internal sealed class OldCopyTests
         using var restored = new KvdCluster(partitions: 16);
         restored.Done("snapshot", "restore", _cluster.PathOf("policies.snapshot"));
 
-        restored.With("saved/k", "2").OutputOf("history", "list", "saved/").ShouldMatch(@"saved/ +7  30d");
+        restored.With("saved/k", "2").OutputOf("history", "list", "saved/").ShouldMatch(@"saved/ +all +7  30d");
         restored.Done("rollback", "saved/k");
         restored.OutputOf("get", "saved/k", "--quorum").ShouldBe("1");
     }
