@@ -94,7 +94,8 @@ internal sealed class HistoryRun : IDisposable
 
             using var view = store.PinBoth();
             var page = Read(view, new(HistoryScope.Prefix, default));
-            page.Policies.HasRulesOf(_cluster.Running.First().Topology.Histories).ShouldBeTrue($"{group.Key} has other policies");
+            page.Policies.HasRulesOf(_cluster.Running.First().Topology.Histories.For(isManual: false))
+                .ShouldBeTrue($"{group.Key} has other policies");
             foreach (var key in committed.KeysSince(0).Select(SimWriter.Utf8).Where(key => page.Policies.Find(key) is not null))
             {
                 var history = Read(view, new(HistoryScope.Key, key)).Keys.Single();
