@@ -314,6 +314,25 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
+    public async Task A_sync_that_has_pruned_the_wrong_folder_is_found_by_its_author_and_undone()
+    {
+        await PutAsync("pruned/kept", "old");
+        var source = Directory.CreateDirectory(_cluster.PathOf("wrong")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(source, "wrong"), "new");
+        _cluster.Done("sync", source, "pruned/", "--prune", "--message", "commit 1a2b");
+        await using var tab = await SignInAsync("#keys?prefix=pruned/");
+        await tab.ClickAsync("#recent");
+        await tab.MentionsAsync("#folder-rows", "commit 1a2b");
+
+        await tab.ClickAsync("#folder-rows button", "Undo");
+        await tab.MentionsAsync("#folder-status", "to add: 1, to replace: 0, to delete: 1");
+        await tab.ClickAsync("#confirm-rollback");
+
+        await tab.ShowsAsync("#folder-status", "Rolled back: 2 keys.");
+        _cluster.OutputOf("scan", "pruned/", "--keys-only", "--quorum").ShouldBe("pruned/kept");
+    }
+
+    [Test]
     public async Task A_secret_is_masked_until_asked_and_its_last_change_has_an_undo()
     {
         await PutAsync("masked/DB_PASSWORD", "first-secret");

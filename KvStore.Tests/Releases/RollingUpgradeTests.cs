@@ -43,6 +43,20 @@ internal sealed class RollingUpgradeTests
 
         StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
+
+        // An upgrade records nothing unasked, because deleted values would stay readable.
+        KvdCluster.Retry(() => cluster.Endpoints, "cluster", "finalize-upgrade");
+        cluster.Done("delete", "step/00/b");
+        cluster.Operate("history", "show", "step/00/b").ExitCode.ShouldBe(2);
+        cluster.Operate("history", "list", "--json").Json.GetProperty("bytes").GetString().ShouldBe("0");
+        cluster.Operate("doctor").Out.ShouldContain("kvctl history enable --manual");
+
+        KvdCluster.Retry(() => cluster.Endpoints, "history", "enable", "--manual");
+        cluster.Done("delete", "step/00/a");
+        released.Kvctl(cluster.Endpoints, "cluster", "status", "--json").Json.GetProperty("nodes").GetArrayLength().ShouldBe(3);
+        released.Kvctl(cluster.Endpoints, "put", "step/00/b", "old kvctl").ExitCode.ShouldBe(0);
+        cluster.Done("rollback", "step/00/a");
+        released.Kvctl(cluster.Endpoints, "get", "step/00/a", "--quorum").Out.Trim().Length.ShouldBe(120_000);
     }
 
     private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)

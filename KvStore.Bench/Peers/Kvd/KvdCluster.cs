@@ -65,6 +65,15 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     public IReadOnlyList<string> EtcdUrls => [.. Enumerable.Range(0, size).Select(server => $"http://{EtcdAddress(server)}")];
 
+    private KvClientOptions ClientOptions => new()
+    {
+        Endpoints = Endpoints,
+        InlineCompletions = true,
+        Name = "kvd-bench",
+        Timeout = Patience,
+        ConnectTimeout = Patience,
+    };
+
     private bool StandsInForEtcd => Name == EtcdName;
 
     /// <summary>The servers of each cluster. The first one bootstraps it.</summary>
@@ -95,9 +104,11 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public (string Program, string[] Arguments) CommandLine(params string[] command) => (binary.ControlPath, ["--endpoints", Endpoint(0), .. command]);
 
     /// <summary>A new client, whose continuations must not block. Its timeouts are long, because thousands of them may share this process.</summary>
-    public Task<KvClient> ConnectAsync(CancellationToken cancellation) => KvClient.ConnectAsync(
-        new KvClientOptions { Endpoints = Endpoints, InlineCompletions = true, Name = "kvd-bench", Timeout = Patience, ConnectTimeout = Patience },
-        cancellation);
+    public Task<KvClient> ConnectAsync(CancellationToken cancellation) => KvClient.ConnectAsync(ClientOptions, cancellation);
+
+    /// <summary>A new client whose writes are manual changes, like those of `kvctl put`.</summary>
+    public Task<KvClient> ConnectManualAsync(CancellationToken cancellation) =>
+        KvClient.ConnectAsync(ClientOptions with { ManualMessage = "" }, cancellation);
 
     /// <summary>The authority that has issued the certificates of the nodes' listeners.</summary>
     public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>

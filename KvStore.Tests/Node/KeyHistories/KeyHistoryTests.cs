@@ -235,9 +235,9 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     [Test]
-    public void A_put_outside_the_prefixes_allocates_nothing()
+    public void A_put_of_a_program_outside_the_prefixes_allocates_nothing([Values] bool hasManualPolicy)
     {
-        Enable(Policy("a/"), Policy("b/"));
+        Enable(hasManualPolicy ? HistoryPolicy.Manual : Policy("a/"), Policy("b/"));
         var payload = new byte[EntryOperations.Start + 12];
         new EntryHeader(EntryKind.Write, false, new NodeId(1), 1).Write(payload);
         ((byte[])[1, 0, 1, 0, 0, 0, 1, 0, 1, 0, 0, 0, (byte)'k', (byte)'v']).CopyTo(payload, EntryHeader.Size);

@@ -61,7 +61,8 @@ internal sealed class ManualUndoRun(UndoScene scene, string prefix, Random rando
         if (kind == 0)
         {
             var value = NextValue();
-            scene.MergeLate(key, value, () => { }, isManual);
+            scene.WritesManually = isManual;
+            scene.MergeLate(key, value, () => { });
             _writes[key].Add(new Write(isManual, value));
             count(isManual ? "manual merges" : "merges of programs", 1);
         }
@@ -87,6 +88,7 @@ internal sealed class ManualUndoRun(UndoScene scene, string prefix, Random rando
     private void Change(string key, bool isManual, string? value)
     {
         var operation = value is null ? WriteOperation.Delete(key) : WriteOperation.Put(key, value);
+        scene.WritesManually = false;
         if (isManual) scene.Cluster.BodyOf(scene.SendManual(random.Next(1, 4), WriteMode.Strong, operation));
         else scene.Write(operation);
         _writes[key].Add(new Write(isManual, value));

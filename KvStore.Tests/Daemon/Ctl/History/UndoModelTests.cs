@@ -14,7 +14,8 @@ internal sealed class UndoModelTests
     public void Only_planned_keys_change_and_status_0_means_the_wanted_state() => _ = SeededRuns.Check(
         nameof(UndoModelTests), defaultSeeds: 30, (seed, count) => UndoRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
         "rollback done", "rollback failed", "rollback done after a jump", "rollback failed after a jump", "restore done",
-        "restore failed", "sync done", "sync failed", "import done", "merges", "concurrent writes", "skipped keys");
+        "restore failed", "sync done", "sync failed", "import done", "merges", "concurrent writes", "skipped keys",
+        "rollback of manual changes done");
 
     [Test]
     [Slow]

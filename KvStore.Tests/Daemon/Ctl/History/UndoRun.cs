@@ -25,13 +25,15 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
     {
         var prefix = seed % 2 == 0 ? "{shop}/" : "shop/";
         await using var scene = new UndoScene(prefix: "", seed);
-        await new UndoRun(scene, prefix, new Random((int)seed), count).RunAsync();
+        await new UndoRun(scene, prefix, new Random((int)seed), count).RunAsync((Policies)(seed % 3));
     }
 
-    private async Task RunAsync()
+    private async Task RunAsync(Policies policies)
     {
         for (var i = 0; i < 4; i++) Change(AnyKey());
-        scene.Enable(prefix);
+        if (policies != Policies.Ordinary) scene.EnableManual();
+        if (policies != Policies.Manual) scene.Enable(prefix);
+        scene.WritesManually = policies == Policies.Manual;
         Mark(Read());
         for (var round = 0; round < Rounds; round++)
         {
@@ -89,7 +91,10 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
     {
         var (atMs, marked) = _marks[^random.Next(1, Math.Min(4, _marks.Count) + 1)];
         var wanted = marked.Where(pair => !pair.Value.IsLeased && pair.Key.StartsWith(prefix, StringComparison.Ordinal)).ToDictionary();
-        var name = random.GetItems(["rollback", "rollback", "rollback", "restore", "sync", "import"], 1)[0];
+
+        // Bulk loads are no manual changes. ManualUndoRun mixes both kinds.
+        string[] names = ["rollback", "rollback", "rollback", "sync", "restore", "import"];
+        var name = names[random.Next(scene.WritesManually ? 4 : names.Length)];
         if (name == "sync") wanted = wanted.ToDictionary(pair => pair.Key, pair => new Record(pair.Value.Value));
         var (isAge, skips) = (random.Next(3) == 0, random.Next(3) == 0);
         var words = WordsOf(name, wanted);
@@ -119,6 +124,7 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         }
 
         count($"{name} {(run.Code == 0 ? "done" : "failed")}{(name == "rollback" && _hasJumped ? " after a jump" : "")}", 1);
+        count("rollback of manual changes done", name == "rollback" && run.Code == 0 && scene.WritesManually ? 1 : 0);
         count("concurrent writes", theirKey is null ? 0 : 1);
         count("skipped keys", run.Error.Contains("skipped:", StringComparison.Ordinal) ? 1 : 0);
         if (!_hasJumped && theirKey is null && wanted.Count > 0) run.Code.ShouldBeOneOf([0, 10], story);
@@ -185,6 +191,13 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
     private string AnyKey() => _keys[random.Next(_keys.Length)];
 
     private string NextValue() => $"v{++_values}";
+
+    private enum Policies
+    {
+        Ordinary,
+        Both,
+        Manual,
+    }
 
     private sealed record Record(string Value, ulong? ExpiresAtMs = null, bool IsLeased = false, WireRevision Revision = default)
     {

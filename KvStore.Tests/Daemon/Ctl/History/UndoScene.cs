@@ -32,6 +32,9 @@ internal sealed class UndoScene : IAsyncDisposable
 
     public SimGateway Gateway { get; }
 
+    /// <summary>Whether <see cref="Write"/> and <see cref="MergeLate"/> make manual changes.</summary>
+    public bool WritesManually { get; set; }
+
     public string Folder { get; } = Directory.CreateTempSubdirectory("kvd-undo-").FullName;
 
     /// <summary>The time by which records expire.</summary>
@@ -75,8 +78,9 @@ internal sealed class UndoScene : IAsyncDisposable
         WriteOperation.Grant(Encoding.UTF8.GetBytes(key), ++_leases, TimeSpan.FromHours(1)),
         WriteOperation.Put(key, "holder") with { Lease = _leases });
 
-    public void Write(params WriteOperation[] operations) =>
-        Cluster.BodyOf(Cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations)));
+    public void Write(params WriteOperation[] operations) => Cluster.BodyOf(WritesManually
+        ? SendManual(1, WriteMode.Strong, operations)
+        : Cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations)));
 
     /// <summary>Logs an entry in a key's partition. After a jump, that can advance its log time and expire records.</summary>
     public void Touch(string key) => Cluster.Await(Cluster.Put(1, key, "", condition: WriteCondition.IfVersion(1, 1)));
@@ -114,12 +118,14 @@ internal sealed class UndoScene : IAsyncDisposable
     }
 
     /// <summary>A node that is cut off acknowledges a write. It is merged after an action.</summary>
-    public void MergeLate(string key, string value, Action meanwhile, bool isManual = false)
+    public void MergeLate(string key, string value, Action meanwhile)
     {
         Wait(500);
         foreach (var other in (ushort[])[1, 2]) Cluster.Network.Cut(new NodeId(3), new NodeId(other));
         Wait(4_000);
-        Cluster.BodyOf(isManual ? SendManual(3, WriteMode.Fast, WriteOperation.Put(key, value)) : Cluster.Put(3, key, value, WriteMode.Fast));
+        Cluster.BodyOf(WritesManually
+            ? SendManual(3, WriteMode.Fast, WriteOperation.Put(key, value))
+            : Cluster.Put(3, key, value, WriteMode.Fast));
         meanwhile();
         Wait(2_000);
         Cluster.Network.Heal();
