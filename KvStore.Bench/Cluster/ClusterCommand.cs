@@ -19,6 +19,7 @@ internal static class ClusterCommand
             new MemoryLimitPart(common),
             new HistoryPart(common),
             new KeyHistoryPart(common),
+            new ManualHistoryPart(common),
         ];
         var command = new Command("cluster", "measure whole clusters");
         common.AddTo(command, ["kvd"]);

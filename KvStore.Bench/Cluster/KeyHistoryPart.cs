@@ -36,14 +36,6 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
         rows.Add(new ReportRow($"rollback of {100_000 / scale} keys, over a tenth of them", rollbackMore, rollback, null, "s", Goal.AtMost(10)));
 
         var value = new KeySpace(0, 256).Value;
-        await using (KvClient manual = await cluster.ConnectManualAsync(cancellation))
-        {
-            rows.Add(await SizeAsync(cluster, "manual overwrites of one key", 1_000_000 / scale, async number =>
-                await manual.PutAsync("manual/one", value, cancellation: cancellation), cancellation));
-            rows.Add(await SizeAsync(cluster, "manual puts of new keys", 1_000_000 / scale, async number =>
-                await manual.PutAsync($"manual/{number}", value, cancellation: cancellation), cancellation));
-        }
-
         await CommandAsync(cluster, cancellation, "history", "enable", "{size}/");
         rows.Add(await SizeAsync(cluster, "overwrites of one key", 1_000_000 / scale, async number =>
             await client.PutAsync("{size}/one", value, cancellation: cancellation), cancellation));
@@ -59,19 +51,17 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
     {
         var keys = new KeySpace(20_000 / scale, 256);
         await using var clusters = new ClusterSet();
-        KvdCluster[] four = [.. catalog.CreateKvdOfSizes([(3, 1), (3, 1), (3, 1), (3, 1)])];
-        clusters.AddRange(four);
+        KvdCluster[] three = [.. catalog.CreateKvdOfSizes([(3, 1), (3, 1), (3, 1)])];
+        clusters.AddRange(three);
         await Alternation.StartAsync(clusters, keys, cancellation);
-        await CommandAsync(four[0], cancellation, "history", "disable", "--manual");
-        await CommandAsync(four[1], cancellation, "history", "enable", "other/");
-        await CommandAsync(four[2], cancellation, "history", "enable", "bench-");
+        await CommandAsync(three[1], cancellation, "history", "enable", "other/");
+        await CommandAsync(three[2], cancellation, "history", "enable", "bench-");
 
-        LoadSeries[] all = [.. four.Select(static cluster => new LoadSeries(cluster, LoadOperation.StrongPut, Clients))];
+        LoadSeries[] all = [.. three.Select(static cluster => new LoadSeries(cluster, LoadOperation.StrongPut, Clients))];
         await new Alternation(keys, scale == 1 ? 15 : 1, TimeSpan.FromSeconds(1), Console.Error).MeasureAsync(all, cancellation);
         double[] cpu = [.. all.Select(static series => Statistics.Median(series.Rounds.Select(static window => window.Load.ServerUsPerOperation)))];
         return
         [
-            new ReportRow("CPU of a put under the default policy, over no history", cpu[3], cpu[0], null, "us", Goal.AtMost(1.02)),
             new ReportRow("CPU of a put outside the prefix, over no history", cpu[1], cpu[0], null, "us", null),
             new ReportRow("CPU of a put with a history, over no history", cpu[2], cpu[0], null, "us", Goal.AtMost(2.5)),
         ];
@@ -98,7 +88,7 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
     }
 
     /// <summary>Returns the largest size that the histories had while a step ran many times.</summary>
-    private static async Task<ReportRow> SizeAsync(KvdCluster cluster, string what, int times, Func<int, ValueTask> step, CancellationToken cancellation)
+    public static async Task<ReportRow> SizeAsync(KvdCluster cluster, string what, int times, Func<int, ValueTask> step, CancellationToken cancellation)
     {
         double before = await MibAsync(), largest = before;
         var clock = Stopwatch.StartNew();
@@ -113,7 +103,8 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
         async Task<double> MibAsync() => await cluster.SumMetricAsync("kvd_system_bytes{kind=\"key_history\"}", cancellation) / (1 << 20);
     }
 
-    private static async Task<double> CommandAsync(KvdCluster cluster, CancellationToken cancellation, params string[] words)
+    /// <summary>Runs kvctl, and returns its seconds.</summary>
+    public static async Task<double> CommandAsync(KvdCluster cluster, CancellationToken cancellation, params string[] words)
     {
         (string program, string[] arguments) = cluster.CommandLine(words);
         CommandRun run = await CommandRun.RunAsync(program, arguments, cancellation);
