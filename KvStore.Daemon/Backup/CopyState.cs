@@ -18,6 +18,9 @@ internal sealed partial record CopyState(
     /// <summary>A time that is further ahead would hide that copies have stopped.</summary>
     private const long MaxSkewMs = 600_000;
 
+    /// <summary>When the increments of the newest chain were last compared with the remote, since the Unix epoch.</summary>
+    public long ComparedMs { get; init; }
+
     public static CopyState Empty => new("", null, 0, false, []);
 
     /// <summary>Returns null if there is no such file, and <see cref="Empty"/> if it cannot be read.</summary>

@@ -46,6 +46,9 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <exception cref="UsageException">The message is too long.</exception>
     public virtual string? ManualMessage(ParseResult parse) => null;
 
+    /// <summary>Whether programs write their own state with it. That is no manual change, and no rollback undoes it.</summary>
+    public virtual bool ServesPrograms => false;
+
     /// <summary>Refuses two options together while parsing.</summary>
     protected void Exclusive(params Option[] options) => Validators.Add(result =>
     {

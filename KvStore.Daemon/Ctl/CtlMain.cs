@@ -63,7 +63,8 @@ internal static class CtlMain
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
-            settings = settings with { Child = child?.Checked(streams.Environment), ManualMessage = command.ManualMessage(parse) };
+            var message = settings.IsProgram && command.ServesPrograms ? null : command.ManualMessage(parse);
+            settings = settings with { Child = child?.Checked(streams.Environment), ManualMessage = message };
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);

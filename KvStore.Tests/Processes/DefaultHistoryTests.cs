@@ -21,6 +21,22 @@ internal sealed class DefaultHistoryTests
     }
 
     [Test]
+    public void A_rollback_leaves_what_the_commands_of_lock_and_exec_have_written()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Api);
+        cluster.Done("put", "{job}/env/A", "good");
+        var undo = cluster.OutputOf("delete", "--prefix", "{job}/").Split("To undo: kvctl ")[1].Replace("'", "", StringComparison.Ordinal);
+        cluster.Done("put", "other/A", "1");
+        cluster.Done("lock", "{job}/lock", "--", KvdBinary.Ctl, "put", "{job}/fenced", "1", "--if-held");
+        cluster.Done("exec", "--env", "other/", "--", KvdBinary.Ctl, "put", "{job}/state", "2");
+        cluster.Done("exec", "--env", "other/", "--", "env", "KVCTL_MANUAL=true", KvdBinary.Ctl, "put", "{job}/manual", "3");
+
+        cluster.Done(undo.Split(' '));
+
+        cluster.OutputOf("scan", "{job}/", "--keys-only").ShouldBe("{job}/env/A\n{job}/fenced\n{job}/state");
+    }
+
+    [Test]
     [Slow]
     public async Task Ten_thousand_deleted_keys_return_while_a_program_writes_under_their_prefix()
     {

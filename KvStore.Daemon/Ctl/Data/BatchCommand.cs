@@ -33,6 +33,8 @@ internal sealed class BatchCommand : CtlCommand
         + "Other fields are ttl, if_absent, if_present, if_version and print_old, and min and max for an add. "
         + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
+    public override bool ServesPrograms => true;
+
     public override string ManualMessage(ParseResult parse) => "";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)

@@ -29,6 +29,8 @@ internal sealed class DeleteCommand : CtlCommand
 
     public override bool WritesArguments => true;
 
+    public override bool ServesPrograms => true;
+
     public override string ManualMessage(ParseResult parse) => "";
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)

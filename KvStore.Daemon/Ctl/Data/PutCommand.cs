@@ -38,6 +38,8 @@ internal sealed class PutCommand : CtlCommand
 
     public override bool WritesArguments => true;
 
+    public override bool ServesPrograms => true;
+
     public override string ManualMessage(ParseResult parse) => "";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)

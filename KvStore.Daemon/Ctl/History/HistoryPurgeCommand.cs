@@ -52,14 +52,17 @@ internal sealed class HistoryPurgeCommand : AdminCommand
 
         var past = purged.Sum(history => PastValuesOf(history, nowMs));
         if (!isKey && !parse.GetValue(_yes))
-            await Confirmation.AskAsync(context, $"Past values to delete: {past}, of {purged.Count} keys. Continue?");
+            await Confirmation.AskAsync(context, $"Past values to delete: {past}, of {purged.Count} keys. "
+                + "No rollback can bring them back. Current values stay. Continue?");
         var output = context.ToTheEnd();
         var staying = await PurgeAsync(client, reader, purged, output);
         if (output.Settings.Json) return ExitCode.Done;
         output.Print($"Past values of {subject} deleted: {past}.\n"
             + "Copies remain in backups, and for a while in the nodes' WAL and tables.\n");
-        if (staying > 0)
-            output.Print($"{(isKey ? "Its" : "Each")} current value stays. If that is the secret, change or delete it, and purge again.\n");
+        if (!isKey)
+            output.Print("Current values stay. If one is the secret, roll back or delete it, and purge again.\n");
+        else if (staying > 0)
+            output.Print("Its current value stays. If that is the secret, change or delete it, and purge again.\n");
         return ExitCode.Done;
     }
 

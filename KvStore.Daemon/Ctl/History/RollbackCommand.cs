@@ -4,6 +4,7 @@ using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -51,6 +52,7 @@ internal sealed class RollbackCommand : CtlCommand
         if (parse.GetValue(_recorded)) point = point!.AsRecorded();
         var rollback = new RollbackPlan((long)client.ClusterTimeMs) { SkipsIncomplete = parse.GetValue(_skip) };
         await ReadAsync(await client.HistoryReaderAsync(context.Interrupted), rollback, name, isKey, point);
+        if (rollback is { IsManual: true, IsEmpty: true }) throw NothingRecorded(name);
         if (!isKey && KeyPrefix.OpenEndOf(name, rollback.Keys.Select(one => one.ToArray())) is { } warning) context.Say($"kvctl: {warning}");
         if (rollback.IsManual) context.Say("kvctl: only manual changes are recorded here, so what programs have written stays");
 
@@ -71,6 +73,13 @@ internal sealed class RollbackCommand : CtlCommand
         };
         return await run.RunAsync(writes);
     }
+
+    private static KvException NothingRecorded(byte[] prefix) => new(
+        KvError.NotFound, $"no manual change under '{KeyText.Display(prefix)}' is recorded since then, so nothing was changed")
+    {
+        Advice = "check the prefix and the time. Imports and the writes of programs have no history here: use a backup, "
+            + "'kvctl snapshot restore DIRECTORY --at TIME --prefix PREFIX --overwrite'",
+    };
 
     private static async Task ReadAsync(KeyHistoryReader reader, RollbackPlan rollback, byte[] name, bool isKey, HistoryPoint? point)
     {

@@ -34,6 +34,9 @@ internal sealed class RollbackPlan(long nowMs)
     /// <summary>Whether some keys under the prefix have only their manual changes recorded.</summary>
     public bool IsManual { get; private set; }
 
+    /// <summary>Whether no key under the prefix has a recorded change since the time.</summary>
+    public bool IsEmpty { get; private set; } = true;
+
     public IEnumerable<ReadOnlyMemory<byte>> Keys => _keys.Select(key => key.Key).Concat(_expired);
 
     /// <summary>Whether a prefix's rollback leaves a key as it is if its history lacks the record.</summary>
@@ -57,6 +60,7 @@ internal sealed class RollbackPlan(long nowMs)
                 throw HistoryPoint.Refusal(_forgotten.Reason, $"{HistoryPoint.UseBackup}\n  {SkipAdvice}");
             foreach (var history in page.Keys)
             {
+                IsEmpty = false;
                 if (UndoableOrSkipped(history, point) is not { } undoable) continue;
                 try
                 {

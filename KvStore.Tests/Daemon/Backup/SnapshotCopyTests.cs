@@ -58,6 +58,19 @@ internal sealed class SnapshotCopyTests
     }
 
     [Test]
+    public async Task A_file_that_the_remote_has_lost_returns_within_an_hour()
+    {
+        _local.Snapshot("04:00");
+        _local.Increment("04:01");
+        _local.Increment("04:02");
+        await CopyAsync();
+        File.Delete(Directory.GetFiles(_remote.Path, "000001-*", SearchOption.AllDirectories).Single());
+        (State with { ComparedMs = State.ComparedMs - 3_600_001 }).Write(_local.Path, Assert.Fail);
+        await CopyAsync();
+        ShouldBeCopied();
+    }
+
+    [Test]
     public async Task An_upload_that_is_killed_leaves_no_gap_and_no_incomplete_file()
     {
         _local.Snapshot("04:00");

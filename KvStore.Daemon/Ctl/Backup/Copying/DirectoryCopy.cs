@@ -10,12 +10,15 @@ namespace KvStore.Daemon.Ctl.Backup.Copying;
 /// <summary>
 /// One run of `snapshot copy`. It copies the newest chain first, and the files of a chain one by one, so that the copy
 /// never has a gap. It lists only the top level of the remote, and takes the rest from the state of the last run. After
-/// a new snapshot, a failure or an interruption, it compares all chains, and applies the retention.
+/// a new snapshot, a failure or an interruption, it compares all chains, and applies the retention. Each hour, it
+/// compares the newest chain, because the remote may lose a file.
 /// </summary>
 /// <param name="record">Gets each new state.</param>
 internal sealed partial class DirectoryCopy(
     string directory, Rclone remote, CopyState state, Action<CopyState> record, CtlContext context)
 {
+    private const long CompareEveryMs = 3_600_000;
+
     /// <summary>After so long in older chains, the run returns to the newest one, which grows meanwhile.</summary>
     private static readonly TimeSpan s_backlogTurn = TimeSpan.FromMinutes(1);
 
@@ -54,6 +57,13 @@ internal sealed partial class DirectoryCopy(
         var chains = SnapshotPath.ChainsIn(directory);
         var comparesAll = !_lastFiles.Keys.ToHashSet().SetEquals(chains.Select(NameOf));
         if (comparesAll) _lastFiles.Clear();
+        var nowMs = Time.GetUtcNow().ToUnixTimeMilliseconds();
+        if (comparesAll || Math.Abs(nowMs - _state.ComparedMs) > CompareEveryMs)
+        {
+            _lastFiles.Remove(NameOf(chains[^1]));
+            _state = _state with { ComparedMs = nowMs };
+        }
+
         _stored = await remote.ListAsync("");
         foreach (var name in _stored.Keys.Where(name => Leftover().IsMatch(name))) await remote.DeleteAsync(name);
         while (!await TurnAsync(chains))

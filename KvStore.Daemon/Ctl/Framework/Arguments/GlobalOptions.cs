@@ -11,6 +11,7 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 internal sealed class GlobalOptions
 {
     public const string ConsistencyVariable = "KVCTL_CONSISTENCY";
+    public const string ManualVariable = "KVCTL_MANUAL";
     public const string NoColorVariable = "NO_COLOR";
 
     private const string Default = "default";
@@ -62,6 +63,9 @@ internal sealed class GlobalOptions
         var cluster = FindCluster(isForOwnNode ? _ => null : environment, endpoints, tokenFile);
         var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
         if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
+        var manual = environment(ManualVariable) ?? "";
+        if (manual is not ("" or "true" or "false"))
+            throw new UsageException($"{ManualVariable}: '{manual}' is neither true nor false");
         var isNamed = (endpoints ?? tokenFile) is not null;
         return new Settings
         {
@@ -74,7 +78,8 @@ internal sealed class GlobalOptions
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
-            Inherited = [.. VariablesFor(endpoints, tokenFile)],
+            IsProgram = manual == "false" || (manual == "" && environment(HeldLock.Variable) is { Length: > 0 }),
+            Inherited = [.. VariablesFor(endpoints, tokenFile), (ManualVariable, manual == "" ? "false" : manual)],
             EmptyVariable = isForOwnNode || isNamed ? null : EmptyVariableOf(environment),
             IgnoredVariable = isForOwnNode && !isNamed ? OtherClusterVariableOf(environment) : null,
         };
@@ -159,6 +164,9 @@ internal sealed class GlobalOptions
 
         /// <summary>Whether <see cref="Timeout"/> is what the user wants, and not the default.</summary>
         public required bool IsTimeoutGiven { get; init; }
+
+        /// <summary>Whether a program has started kvctl, such as the command of `lock` or `exec`.</summary>
+        public bool IsProgram { get; init; }
 
         /// <summary>Whether --trace was given.</summary>
         public required bool Trace { get; init; }

@@ -20,12 +20,17 @@ internal sealed class FileDoubtsTests
     [TestCase("settings.local.json", "{}", "local secrets")]
     [TestCase("tls.pem", "-----BEGIN EC PRIVATE KEY-----", "private key")]
     [TestCase("identity.txt", "# created\nAGE-SECRET-KEY-1", "private key")]
+    [TestCase("env/DB_PASSWORD", "x", "plain secret")]
+    [TestCase("cluster.secret", "x", "plain secret")]
+    [TestCase("tokens/ci", "kvd://ci:abc123@host1:7400", "plain secret")]
+    [TestCase("prod.env", "A=1\nDB_PASSWORD=x", "plain secret")]
     public void A_doubtful_file_is_recognised(string name, string content, string doubt) =>
         Of(name, content).ShouldNotBeNull().ShouldContain(doubt);
 
     [TestCase("a.json", "\ufeff 1\r\n")]
     [TestCase("a.jsonl", "{}\n{}")]
-    [TestCase("env/DB_PASSWORD", "x")]
+    [TestCase("env/DB_PASSWORD", "")]
+    [TestCase("url", "https://host:8080/a@b postgres://shop:${PASSWORD}@db")]
     [TestCase("hosts/printer.local", "")]
     [TestCase("shop.env", "A=1")]
     [TestCase(".env.example", "A=")]

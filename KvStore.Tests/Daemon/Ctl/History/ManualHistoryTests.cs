@@ -63,12 +63,15 @@ internal sealed class ManualHistoryTests
     public async Task Programs_imports_and_counters_leave_no_history_and_old_clients_see_no_policy()
     {
         await using var scene = Scene();
+        var time = scene.Mark();
         scene.Put("k", "program");
         await scene.RunAsync("add", "n");
         await scene.Gateway.RunAsync(isTerminal: false, "import", WriteFile(scene, """{"key":"i","value":"v"}"""));
         scene.ValueOf("i").ShouldBe("v");
         (await BytesAsync(scene)).ShouldBe(0);
         (await scene.RunAsync("rollback", "k")).Code.ShouldBe(2);
+        var rollback = await scene.RunAsync("rollback", "--prefix", "i", "--to", time);
+        (rollback.Code, rollback.Error.Contains("Imports and the writes of programs", StringComparison.Ordinal)).ShouldBe((2, true));
 
         await scene.RunAsync("put", "k", "manual");
         var old = new KeyHistoryRequest(HistoryScope.Prefix, "k"u8.ToArray()) { Partition = scene.Cluster.PartitionOf("k").Value };
@@ -141,7 +144,7 @@ internal sealed class ManualHistoryTests
         (await scene.Gateway.RunAsync(isTerminal: true, [.. show, "--show-secrets"])).Out.ShouldContain("hunter2");
         (await scene.RunAsync(show)).Out.ShouldContain("hunter2");
 
-        (await scene.RunAsync("history", "purge", "--prefix", "app/")).Out.ShouldContain("deleted: 2.\nCopies remain in backups");
+        (await scene.RunAsync("history", "purge", "--prefix", "app/")).Out.ShouldMatch("deleted: 2.\nCopies remain in backups.*\nCurrent values stay");
         (await scene.RunAsync(show)).Out.ShouldNotContain("hunter2");
         (await scene.RunAsync("history", "purge", "--prefix", "app/")).Code.ShouldBe(2);
     }

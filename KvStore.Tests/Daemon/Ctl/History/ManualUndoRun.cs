@@ -38,7 +38,8 @@ internal sealed class ManualUndoRun(UndoScene scene, string prefix, Random rando
         scene.Gateway.Meanwhile = null;
         count("concurrent writes", concurrent is null ? 0 : 1);
         var story = $"rollback to {time}, now {DocumentWriter.MomentText(scene.Gateway.NowMs)}: {run.Code}\n{run.Out}{run.Error}";
-        run.Code.ShouldBeOneOf(concurrent is null ? [0, 10] : [0, 4, 10], story);
+        var hasManual = _writes.Any(pair => pair.Value.Skip(marks[pair.Key]).Any(write => write.IsManual));
+        run.Code.ShouldBeOneOf(!hasManual ? [2, 10] : concurrent is null ? [0, 10] : [0, 4, 10], story);
         foreach (var (key, writes) in _writes)
         {
             var kept = Math.Max(marks[key], writes.FindLastIndex(write => !write.IsManual) + 1);

@@ -75,7 +75,9 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
             case 0 or 1: scene.Write(WriteOperation.Delete(key)); break;
             case 2: scene.Put(key, NextValue(), ttlMs: ShortTtlMs); break;
             case 3: scene.Put(key, NextValue(), ttlMs: 1_800_000); break;
-            case 4: scene.Lock(key); break;
+
+            // A lock is a program's write, which ends what a manual history can undo.
+            case 4 when !scene.WritesManually: scene.Lock(key); break;
             default: scene.Put(key, NextValue()); break;
         }
     }
@@ -127,7 +129,9 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         count("rollback of manual changes done", name == "rollback" && run.Code == 0 && scene.WritesManually ? 1 : 0);
         count("concurrent writes", theirKey is null ? 0 : 1);
         count("skipped keys", run.Error.Contains("skipped:", StringComparison.Ordinal) ? 1 : 0);
-        if (!_hasJumped && theirKey is null && wanted.Count > 0) run.Code.ShouldBeOneOf([0, 10], story);
+        if (run.Out.Contains("no manual change under", StringComparison.Ordinal))
+            Array.ForEach(_keys, key => CheckWanted(name, key, wanted, before.GetValueOrDefault(key), after.GetValueOrDefault(key), story));
+        else if (!_hasJumped && theirKey is null && wanted.Count > 0) run.Code.ShouldBeOneOf([0, 10], story);
 
         string[] Line() => name != "rollback" ? [.. words, "--json"]
             : [.. words, "--json", "--to", isAge ? $"{scene.Gateway.NowMs - atMs}ms" : DocumentWriter.MomentText(atMs)];
