@@ -33,6 +33,7 @@ internal sealed unsafe class HashedKeys
     private nint _last;
     private int _count;
     private SortedKeys _sorted = SortedKeys.None;
+    private PrefixFilter? _prefixes;
 
     public HashedKeys(Arena arena)
     {
@@ -89,6 +90,10 @@ internal sealed unsafe class HashedKeys
     {
         lock (_sorting) return _sorted = _sorted.Through(Last);
     }
+
+    /// <inheritdoc cref="PrefixFilter.MayHaveKeyIn"/>
+    public bool MayHaveKeyIn(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) =>
+        LazyInitializer.EnsureInitialized(ref _prefixes, static () => new PrefixFilter()).MayHaveKeyIn(Last, start, end);
 
     /// <summary>The hash of each part is the seed for the next one.</summary>
     private static ulong HashOf(ReadOnlySpan<byte> key)

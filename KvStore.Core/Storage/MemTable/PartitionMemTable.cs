@@ -81,7 +81,8 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
     /// <summary>Whether it has a key from <paramref name="start"/> up to <paramref name="end"/> (exclusive; empty: to the last key).</summary>
     public bool HasKeyIn(byte space, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
     {
-        var keys = Sort(space);
+        if (KeysOf(space) is not { } hashed || !hashed.MayHaveKeyIn(start, end)) return false;
+        var keys = hashed.Sort();
         var place = keys.Find(start);
         var first = keys.At(ref place);
         return first != null && (end.IsEmpty || MemKey.Bytes(first).SequenceCompareTo(end) < 0);

@@ -33,13 +33,20 @@ internal sealed class KeyPrefixes
     /// <param name="hashes">Has room for <see cref="MaxDepth"/>.</param>
     public static int SharedBy(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end, Span<ulong> hashes)
     {
-        var shared = first.CommonPrefixLength(end);
-        if (shared == end.Length - 1 && shared < first.Length && first[shared] + 1 == end[shared]) shared++;
+        var shared = SharedBytes(first, end);
         var depth = 0;
         if (shared <= StorageKey.PrefixBytes || first[StorageKey.PrefixBytes - 1] != StorageKey.UserSpace) return 0;
         for (var length = StorageKey.PrefixBytes; depth < MaxDepth && TryExtend(first[..shared], ref length);)
             hashes[depth++] = StableHash.Of(first[..length]);
         return depth;
+    }
+
+    /// <summary>Returns how many bytes all keys from <paramref name="first"/> to before <paramref name="end"/> share.</summary>
+    public static int SharedBytes(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end)
+    {
+        var shared = first.CommonPrefixLength(end);
+        var endsWithNextByte = shared == end.Length - 1 && shared < first.Length && first[shared] + 1 == end[shared];
+        return endsWithNextByte ? shared + 1 : shared;
     }
 
     /// <summary>Adds a storage key. Keys ascend, so a prefix is new unless the previous key has it.</summary>
@@ -63,7 +70,8 @@ internal sealed class KeyPrefixes
         _previousLength = length;
     }
 
-    private static bool TryExtend(ReadOnlySpan<byte> key, ref int length)
+    /// <summary>Extends a prefix of a key through the next separator, if there is one.</summary>
+    public static bool TryExtend(ReadOnlySpan<byte> key, ref int length)
     {
         var at = key[length..].IndexOfAny((byte)'/', (byte)':');
         length += at + 1;

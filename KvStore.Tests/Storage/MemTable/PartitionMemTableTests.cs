@@ -15,6 +15,34 @@ public sealed unsafe class PartitionMemTableTests
     [OneTimeTearDown]
     public void Free() => _pool.Dispose();
 
+    /// <summary>Readers extend the filter of prefixes, and replace it when it is full.</summary>
+    [Test]
+    public void Concurrent_listings_find_each_new_directory()
+    {
+        var table = new PartitionMemTable(_pool, default);
+        var (written, missed) = (0, 0);
+        using var turn = new Barrier(3, _ =>
+        {
+            for (var i = 0; i < 200; i++) table.Put(new LogIndex((ulong)++written), Records.Key($"a/{written}/b"), [], Records.Info(1));
+        });
+        Thread[] readers = [.. Enumerable.Range(0, 3).Select(_ => new Thread(List))];
+        foreach (var reader in readers) reader.Start();
+        foreach (var reader in readers) reader.Join();
+        (written, missed).ShouldBe((20_000, 0));
+        table.Release();
+
+        void List()
+        {
+            for (var round = 0; round < 100; round++)
+            {
+                turn.SignalAndWait();
+                var directory = $"a/{written - 199}";
+                if (!table.HasKeyIn(StorageKey.UserSpace, Records.Key($"{directory}/"), Records.Key($"{directory}0")))
+                    Interlocked.Increment(ref missed);
+            }
+        }
+    }
+
     [Test]
     public void Each_version_of_a_key_is_found_at_its_index([Range(1, 20)] int seed)
     {

@@ -23,7 +23,13 @@ internal sealed class ScanMerge : IDisposable
     public void Add(PartitionScan scan)
     {
         _all.Add(scan);
-        if (!scan.MoveNext()) return;
+        if (!scan.MoveNext())
+        {
+            // The next partition gets the same context, which is then in the processor's cache.
+            scan.Dispose();
+            return;
+        }
+
         _heap.Add(scan);
         for (var child = _heap.Count - 1; child > 0 && IsLess(child, (child - 1) / 2); child = (child - 1) / 2) Swap(child, (child - 1) / 2);
     }
