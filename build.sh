@@ -13,7 +13,8 @@ usage() {
   cat << 'EOF'
 usage: ./build.sh VERB [arguments]
   build               the native executables out/kvd and out/kvctl
-  dev [arguments]     build only kvd, if a source is newer, then run a three-node cluster in one process (kvd dev)
+  dev [--native] [arguments]
+                      run three nodes in one process (kvd dev): the native build if it is current, else a managed one
   quick NAME          run the tests whose full name contains NAME, without a native build
   test [--slow] [--filter EXPRESSION] [arguments]
                       build everything and run the tests, except the slow tier; with --slow, run only the slow tier
@@ -80,8 +81,6 @@ need_compilers() {
 
 build() {
   need_compilers
-  # Delete the development build, because publish does not overwrite a newer file.
-  if [[ -L out/kvctl ]]; then rm -rf out/publish; fi
   say "building out/kvd and out/kvctl, which takes a few minutes"
   publish KvStore.Daemon kvd
   publish KvStore.Daemon/Kvctl kvctl
@@ -94,19 +93,18 @@ is_newer_than_sources() {
     \( -name bin -o -name obj \) -prune -o -type f -newer "$1" -print -quit) ]]
 }
 
-# A link at out/kvctl marks a development build, which only 'dev' accepts.
-is_current() { [[ ! -L out/kvctl ]] && is_newer_than_sources out/kvd && is_newer_than_sources out/kvctl; }
+# Links mark the managed build, which only 'dev' accepts.
+is_current() { [[ ! -L out/kvd && ! -L out/kvctl ]] && is_newer_than_sources out/kvd && is_newer_than_sources out/kvctl; }
 
 build_if_older() { is_current || build; }
 
 dev() {
-  if ! is_newer_than_sources out/kvd || ! is_newer_than_sources out/kvctl; then
-    phase "checking the .NET SDK and the linker" need_compilers
-    # kvd acts as kvctl under that name. The link comes first, so that it also marks an interrupted build.
-    mkdir -p out
-    ln -sfn kvd out/kvctl
-    # Build in out/dev. Otherwise a later build would reuse this output, and skip the analyzers.
-    phase "restoring packages and compiling out/kvd" publish KvStore.Daemon kvd -p:RunAnalyzers=false --artifacts-path out/dev
+  if [[ ${1:-} == --native ]]; then shift; build_if_older; fi
+  if is_current; then
+    say "using the native build"
+  else
+    need_sdk
+    phase "compiling a managed build; it runs slower than that of './build.sh dev --native'" packaging/build-managed.sh
   fi
   say "starting three nodes; to use kvctl in another terminal, first type: export PATH=$(printf %q "$PWD/out"):\$PATH"
   exec out/kvd dev "$@"

@@ -49,10 +49,12 @@ internal static class KvdBinary
         for (var directory = new DirectoryInfo(AppContext.BaseDirectory); directory is not null; directory = directory.Parent)
         {
             var candidate = System.IO.Path.Combine(directory.FullName, "out", "kvd");
-            if (File.Exists(candidate)) return candidate;
+
+            // A link leads to the managed build of `build.sh dev`.
+            if (new FileInfo(candidate) is { Exists: true, LinkTarget: null }) return candidate;
         }
 
-        throw new InvalidOperationException("no out/kvd: run ./build.sh build first, or set KVD_BINARY");
+        throw new InvalidOperationException("no native out/kvd: run ./build.sh build first, or set KVD_BINARY");
     }
 }
 

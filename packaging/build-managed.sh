@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Builds kvd without the native compiler, for `./build.sh dev`. out/kvd and out/kvctl become links, which mark that build.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# It builds in out/dev. Otherwise a later build would reuse this output, and skip the analyzers.
+dotnet build KvStore.Daemon -c Release -nologo -v quiet -p:RunAnalyzers=false -p:PublishAot=false \
+  -clp:NoSummary --artifacts-path out/dev
+
+# A script tells the program where the runtime is, because the SDK may be installed anywhere.
+root=$(dirname "$(dirname "$(dotnet --list-runtimes | sed -nE '$s/.*\[(.*)\]$/\1/p')")")
+for name in kvd kvctl; do
+  printf '#!/bin/bash\nDOTNET_ROOT=%q exec %q "$@"\n' "$root" "$PWD/out/dev/bin/KvStore.Daemon/release/$name" > "out/dev/$name"
+  chmod +x "out/dev/$name"
+  ln -sfn "dev/$name" "out/$name"
+done
