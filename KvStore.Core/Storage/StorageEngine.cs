@@ -52,7 +52,7 @@ public sealed class StorageEngine : IDisposable
         _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceChecked, Fail);
         _flush = new FlushWorker(this, _tree, scheduler, options.StepBytes);
         _corrupt = new CorruptTables(_tree, scheduler, Find, WakeCompactions);
-        var picker = new CompactionPicker(options);
+        var picker = new CompactionPicker(options, CountBetween);
         var limiter = new RateLimiter(clock, options.CompactionBytesPerSecond);
         _compactions = [.. Enumerable.Range(0, options.CompactionLanes)
             .Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];

@@ -12,6 +12,7 @@ internal sealed class RestorePoint : IDisposable
     private readonly Stream _input;
     private readonly SnapshotEnd _snapshotEnd;
     private readonly List<(Func<Stream> Open, UInt128 Id)> _increments = [];
+    private readonly List<Part> _parts = [];
     private SnapshotReader _newest;
     private SnapshotTally? _tally;
     private long _position;
@@ -22,7 +23,11 @@ internal sealed class RestorePoint : IDisposable
     public RestorePoint(string name, Stream input, Action<long>? progress = null)
     {
         (Name, _input, _newest) = (name, input, new SnapshotReader(input));
-        _snapshotEnd = SnapshotCheck.Run(_newest, progress);
+        _snapshotEnd = SnapshotCheck.Run(_newest, position =>
+        {
+            _parts.Add(new Part(_newest.Partition, _newest.Attempt, _newest.Place));
+            progress?.Invoke(position);
+        });
         (_tally, Bytes) = (_snapshotEnd.Tally, _newest.Position);
     }
 
@@ -68,7 +73,10 @@ internal sealed class RestorePoint : IDisposable
         return _tally!.Value;
     }
 
-    /// <summary>Returns the records with a prefix as puts. Those that have expired since the restore point are included.</summary>
+    /// <summary>
+    /// Returns the records with a prefix as puts: first the snapshot's, one partition after the other, then the
+    /// increments'. Those that have expired since the restore point are included.
+    /// </summary>
     public IEnumerable<WriteOperation> Records(ReadOnlyMemory<byte> prefix = default)
     {
         foreach (var records in Parts())
@@ -93,37 +101,48 @@ internal sealed class RestorePoint : IDisposable
         return true;
     }
 
+    /// <summary>The increments are read twice, because their scattered records would make the nodes compact the rest.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> Parts()
     {
+        Interlocked.Exchange(ref _position, 0);
         var merge = Increments == 0 ? null : new ChainMerge(End);
-        var before = 0L;
-        foreach (var (input, end) in NewestFirst())
-        {
-            input.Position = 0;
-            var reader = new SnapshotReader(input) { ReadsIncrements = true };
-            for (; reader.MoveNext(); Interlocked.Exchange(ref _position, before + reader.Position))
-            {
-                if (reader.Attempt != end.Partitions[reader.Partition].Attempt) continue;
-                yield return merge is null ? reader.Records().ToArray() : merge.Take(reader, end);
-            }
+        if (merge is not null)
+            foreach (var _ in IncrementParts(merge, advances: false)) yield return default;
 
-            merge?.EndFile(end);
-            before += reader.Position;
+        _input.Position = 0;
+        var reader = new SnapshotReader(_input) { ReadsIncrements = true };
+        foreach (var part in _parts.OrderBy(part => part.Partition))
+        {
+            if (part.Attempt != _snapshotEnd.Partitions[part.Partition].Attempt) continue;
+            reader.MoveTo(part.Place);
+            yield return merge is null ? reader.Records().ToArray() : merge.Take(reader, _snapshotEnd);
+            Interlocked.Add(ref _position, reader.Position - part.Place.Position);
         }
 
-        _tally ??= merge!.Tally;
+        var tally = merge?.Tally;
+        merge = new ChainMerge(End);
+        foreach (var records in IncrementParts(merge, advances: true)) yield return records;
+        _tally ??= tally;
     }
 
-    private IEnumerable<(Stream Input, SnapshotEnd End)> NewestFirst()
+    /// <summary>Returns what counts of the increments, from the newest to the oldest.</summary>
+    /// <param name="advances">Whether this pass counts as progress.</param>
+    private IEnumerable<ReadOnlyMemory<byte>> IncrementParts(ChainMerge merge, bool advances)
     {
         foreach (var (open, id) in Enumerable.Reverse(_increments))
         {
             using var input = open();
             var reader = new SnapshotReader(input) { ReadsIncrements = true };
             if (reader.Head.Id != id) throw new SnapshotException("an increment was replaced after it had been verified");
-            yield return (input, reader.SkipToEnd());
+            var end = reader.SkipToEnd();
+            input.Position = 0;
+            for (reader = new SnapshotReader(input) { ReadsIncrements = true }; reader.MoveNext();)
+                if (reader.Attempt == end.Partitions[reader.Partition].Attempt) yield return merge.Take(reader, end);
+            merge.EndFile(end);
+            if (advances) Interlocked.Add(ref _position, reader.Position);
         }
-
-        yield return (_input, _snapshotEnd);
     }
+
+    /// <summary>Where some records of the snapshot stand. A file interleaves the parts of several partitions.</summary>
+    private readonly record struct Part(ushort Partition, ushort Attempt, (long Position, ulong Seed) Place);
 }

@@ -225,15 +225,20 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     /// <param name="mode">When the batch is acknowledged. The default value means strong.</param>
     /// <returns>The result that all operations share.</returns>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public async ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default)
+    public ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default) =>
+        BatchAsync(batch, mode, hasId: true, cancellation);
+
+    /// <param name="hasId">Without an idempotency id, the batch is not repeated after a lost reply.</param>
+    internal async ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, bool hasId, CancellationToken cancellation)
     {
         var operations = batch.GetEnumerator();
         if (!operations.MoveNext()) throw new KvException(KvError.InvalidRequest, "a batch has at least one operation", Outcome.NotApplied);
         var target = PrimaryOf(operations.Current.Key);
         var deadline = DeadlineOf(default);
         await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
+        var id = hasId ? IdFor(new WriteOptions(mode), deadline) : default;
         var result = await _runner.RunAsync<EncodedWrite, WriteResult>(
-            new EncodedWrite(batch, mode, IdFor(new WriteOptions(mode), deadline)), WriteReply.DecodeAtomic, target, deadline, default, cancellation)
+            new EncodedWrite(batch, mode, id), WriteReply.DecodeAtomic, target, deadline, default, cancellation)
             .ConfigureAwait(false);
         Learn(result);
         return result;

@@ -55,12 +55,24 @@ public sealed class SnapshotReader
     /// <inheritdoc cref="Partition"/>
     public uint Number => BinaryPrimitives.ReadUInt32LittleEndian(Body[4..]);
 
+    /// <summary>Where the current block begins, and the checksum that seeds its own.</summary>
+    internal (long Position, ulong Seed) Place { get; private set; }
+
     private ReadOnlySpan<byte> Body => _block.AsSpan(SnapshotBlock.HeadBytes, _bodyBytes);
 
     /// <summary>Moves to the next part. False after the last one: then <see cref="End"/> is there.</summary>
     /// <exception cref="SnapshotException">The file is corrupt or incomplete, or belongs to a newer release.</exception>
     /// <exception cref="IOException">The stream cannot be read.</exception>
     public bool MoveNext() => MoveNext(mayPass: false);
+
+    /// <summary>Moves to the part at a <see cref="Place"/> that an earlier reader of the same file has seen.</summary>
+    /// <exception cref="SnapshotException">The file has changed.</exception>
+    internal void MoveTo((long Position, ulong Seed) place)
+    {
+        (Position, _checksum) = place;
+        _input.Position = place.Position;
+        if (!MoveNext()) throw Corrupt("the file has changed since it was verified");
+    }
 
     /// <summary>Reads only the end, and skips the records. The stream must be seekable.</summary>
     /// <exception cref="SnapshotException">As for <see cref="MoveNext()"/>, but corrupt records are not noticed.</exception>
@@ -119,7 +131,7 @@ public sealed class SnapshotReader
         var isPassed = mayPass && kind == SnapshotBlockKind.Records && !isVerified;
         if (isPassed) Pass(length);
         else ReadBody(checksum);
-        _checksum = checksum;
+        (Place, _checksum) = ((Position, _checksum), checksum);
         Position += SnapshotBlock.HeadBytes + length;
         return kind;
     }

@@ -25,6 +25,9 @@ internal sealed class ApplyQueue(
     /// </summary>
     private const long KeepForFollowersBytes = 4L << 20;
 
+    /// <summary>A larger entry is mostly a bulk write. Looking its many keys up twice costs more than the wait saves.</summary>
+    private const int MaxPrefetchedBytes = 64 << 10;
+
     /// <summary>After this many entries, the queue checks again whether the storage engine has memory left.</summary>
     private const int CheckInterval = 16;
 
@@ -84,6 +87,7 @@ internal sealed class ApplyQueue(
     /// <param name="isAwaited">Whether a client waits for this strong write at this replica.</param>
     public void Prefetch(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited)
     {
+        if (payload.Length > MaxPrefetchedBytes) return;
         if (!IsHalted && EntryCheck.UnknownOf(payload) is null && EntryKinds.Of(payload).NeedsDisk(store, payload, isAwaited))
             ReadAhead(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited), payload.Length);
     }

@@ -6,8 +6,11 @@ namespace KvStore.Core.Storage.Compaction;
 /// Decides what to merge next. It ignores tables that a running job has taken, and those in which live records are corrupt. It chooses no place where
 /// a running job may write.
 /// </summary>
-internal sealed class CompactionPicker(StorageOptions options)
+/// <param name="countBetween">Says how many partitions the node has between two ids.</param>
+internal sealed class CompactionPicker(StorageOptions options, Func<ushort, ushort, int> countBetween)
 {
+    private const int LastLevel = TableVersion.LevelCount - 1;
+
     /// <summary>If a greater part of a table is dead or gone, the table is rewritten only to free space.</summary>
     private const double LargestDeadShare = 0.25;
 
@@ -16,6 +19,7 @@ internal sealed class CompactionPicker(StorageOptions options)
     /// <param name="maxBytes">How many bytes the merge may read, because there is no space for a larger result.</param>
     public CompactionPlan? Pick(TableVersion version, IReadOnlyCollection<CompactionPlan> running, long maxBytes)
     {
+        if (PlanMove(version, running) is { } move) return move;
         var targets = new LevelTargets(version, options.BaseLevelBytes);
         var byScore = Enumerable.Range(0, TableVersion.LevelCount - 1)
             .Select(level => (Level: level, Score: Score(version, level, targets)))
@@ -37,17 +41,45 @@ internal sealed class CompactionPicker(StorageOptions options)
     /// <param name="below">See <see cref="TableTree.RewriteBelow"/>.</param>
     public CompactionPlan? PickOfAll(TableVersion version, ulong below, long maxBytes)
     {
-        const int last = TableVersion.LevelCount - 1;
         var baseLevel = new LevelTargets(version, options.BaseLevelBytes).BaseLevel;
-        var merges = Enumerable.Range(0, last).Where(level => version.Level(level).Length > 0)
+        var merges = Enumerable.Range(0, LastLevel).Where(level => version.Level(level).Length > 0)
             .Select(level => level == 0 ? PlanLevel0(version, [], baseLevel) : PlanLevel(version, [], level));
-        var rewrites = version.Level(last).Where(table => table.Info.FileNumber < below && IsFree(table))
-            .Select(table => new CompactionPlan(last, last, [table], []));
+        var rewrites = version.Level(LastLevel).Where(table => table.Info.FileNumber < below && IsFree(table))
+            .Select(table => new CompactionPlan(LastLevel, LastLevel, [table], []));
         return merges.Concat(rewrites).FirstOrDefault(plan => plan?.InputBytes <= maxBytes);
     }
 
     /// <summary>Whether a table is merged downwards, only because of what is gone.</summary>
     public static bool IsToSink(TableFile table) => table.GoneShare > LargestDeadShare;
+
+    /// <summary>
+    /// Chooses a table of level 0 that can move to the last level unchanged, because it shares no key with an older one.
+    /// So data that arrives in key order, as in a restore, is written only once.
+    /// </summary>
+    private CompactionPlan? PlanMove(TableVersion version, IReadOnlyCollection<CompactionPlan> running)
+    {
+        var level0 = version.Level(0);
+        for (var at = level0.Length - 1; at >= 0; at--)
+        {
+            var table = level0[at];
+            var (smallest, largest) = (table.Info.Smallest, table.Info.Largest);
+            if (!IsWorthMoving(table) || version.Overlapping(LastLevel, smallest, largest).Length > 0) continue;
+            if (running.Any(other => other.MayWriteTo(LastLevel, smallest, largest))) continue;
+            var older = level0[(at + 1)..].Concat(Enumerable.Range(1, LastLevel - 1).SelectMany(version.Level));
+            if (older.Any(other => KeyRuns.MayShareKeys(table.Info, other.Info))) continue;
+            return new CompactionPlan(0, LastLevel, [table], []);
+        }
+
+        return null;
+    }
+
+    /// <summary>Small tables would pile up, and a flush of most partitions would be in the way of the next one.</summary>
+    private bool IsWorthMoving(TableFile table)
+    {
+        if (!IsFree(table) || table.IsCorrupt || table.Info.Bytes < options.MemTableBytes / 32) return false;
+        var (first, last) = (StorageKey.PartitionOf(table.Info.Smallest), StorageKey.PartitionOf(table.Info.Largest));
+        return 2 * countBetween(first.Value, last.Value) <= countBetween(0, StorageEngine.MaxPartitions - 1);
+    }
 
     private double Score(TableVersion version, int level, LevelTargets targets)
     {

@@ -30,6 +30,7 @@ internal sealed class TableWriter : IDisposable
     private readonly List<(byte[] Content, byte[] LastKey)> _indexBlocks = [];
     private readonly List<TableSection> _sections = [];
     private readonly KeyPrefixes _prefixes = new();
+    private readonly KeyRuns _runs = new();
     private readonly byte[] _scratch = new byte[StoredRecord.MaxHeadBytes];
     private byte[] _buffer = ArrayPool<byte>.Shared.Rent(WriteBufferBytes);
     private ulong[] _hashes = ArrayPool<ulong>.Shared.Rent(1024);
@@ -86,6 +87,7 @@ internal sealed class TableWriter : IDisposable
         if (_hashCount == _hashes.Length) GrowHashes();
         _hashes[_hashCount++] = StableHash.Of(key);
         _prefixes.Add(key);
+        _runs.Add(key);
         Count(key, head.Length, index, info, value);
         if (_data.Bytes >= TableFormat.BlockBytes) EndDataBlock();
     }
@@ -110,7 +112,8 @@ internal sealed class TableWriter : IDisposable
         _file.DataSync();
         GiveName();
         _isComplete = true;
-        return new TableInfo(FileNumber, _written, _hashCount, _smallest, largest);
+        _runs.Complete();
+        return new TableInfo(FileNumber, _written, _hashCount, _smallest, largest) { Runs = _runs };
     }
 
     /// <summary>Closes the file. If it is not complete, it is deleted, as far as the disk permits.</summary>

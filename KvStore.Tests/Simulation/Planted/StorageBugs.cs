@@ -69,6 +69,19 @@ internal static class StorageBugs
         {
             Story = "EngineStressTests",
         },
+        new("filter-published-late", "a memtable's filter has a key's prefixes before it counts the key as covered",
+            new PlantedEdit(
+                "KvStore.Core/Storage/MemTable/PrefixFilter.cs", "TryAdd(words, last, after)",
+                "Interlocked.Exchange(ref _covered, last->Number) >= 0 && TryAdd(words, last, after)"))
+        {
+            Story = "Concurrent_listings_find_each_new_directory",
+        },
+        new("move-past-older-table", "a table moves only below tables with which it shares no key",
+            new PlantedEdit(
+                "KvStore.Core/Storage/Compaction/CompactionPicker.cs", "level0[(at + 1)..]", "level0[..0]"))
+        {
+            Story = "TableMoveTests",
+        },
         new("tombstone-dropped-early", "a tombstone goes when no replica needs it any more",
             new PlantedEdit(
                 "KvStore.Core/Storage/Compaction/CompactionJob.cs", "return info.IsGone(index, _record.GcHorizon, _record.Applied.TimeMs) && !MayBeBelow(key);",

@@ -65,7 +65,10 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
     public async Task<RestoreDocument> RestoreRecordsAsync()
     {
         var (nowMs, partitions, expired) = (BulkWriter.NowMs(client), client.KnownTopology!.PartitionCount, 0L);
-        await using var writer = new BulkWriter(client, partitions, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted);
+        await using var writer = new BulkWriter(client, partitions, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted)
+        {
+            IsSorted = true,
+        };
         HasBegun = true;
         try
         {

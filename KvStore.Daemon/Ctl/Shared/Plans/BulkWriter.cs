@@ -31,6 +31,8 @@ internal sealed class BulkWriter(
     private readonly Batch?[] _filling = new Batch?[partitions];
     private readonly Task[] _last = [.. Enumerable.Repeat(Task.CompletedTask, partitions)];
     private readonly HashSet<Batch> _unwritten = [];
+    private Task _started = Task.CompletedTask;
+    private ushort _highestPartition;
     private long _waitingBytes;
     private long _written;
     private long _kept;
@@ -48,6 +50,9 @@ internal sealed class BulkWriter(
         /// <summary>The sum of their <see cref="HistoryCost"/>.</summary>
         public int Cost { get; set; }
 
+        /// <summary>Whether an attempt may have written the operations.</summary>
+        public bool IsUncertain { get; set; }
+
         public bool HasCapacityFor(in WriteOperation put, int cost) =>
             Operations.Count < Limits.BatchOperations && Operations.Bytes + put.Key.Length + put.Value.Length <= BatchBytes
             && Cost + cost <= HistoryPolicy.BaselineBytes;
@@ -55,6 +60,12 @@ internal sealed class BulkWriter(
 
     /// <summary>Limits the batches, so that a key history keeps all values that they replace.</summary>
     public HistoryCost History { get; init; } = HistoryCost.None;
+
+    /// <summary>
+    /// Whether records that keep existing ones come in the order of the nodes' tables: by partition, and then by key.
+    /// They are then sent in that order, and without ids, which sort behind them. So no flush overlaps the one before.
+    /// </summary>
+    public bool IsSorted { get; init; }
 
     public UndoHint? Undo { get; init; }
 
@@ -80,6 +91,7 @@ internal sealed class BulkWriter(
     public ValueTask AddAsync(in WriteOperation put, long position)
     {
         var partition = KeyPartition.Of(put.Key.Span, partitions);
+        if (IsSorted && partition > _highestPartition) return new ValueTask(BeginPartitionAsync(partition, put, position));
         var cost = keepsExisting || put.Condition.Kind == ConditionKind.IfAbsent ? 0 : History.Of(put.Key.Span);
         var full = _filling[partition] is { } filling && !filling.HasCapacityFor(put, cost) ? Take(partition) : null;
         var batch = _filling[partition] ??= Begin(position);
@@ -124,6 +136,13 @@ internal sealed class BulkWriter(
         _slots.Dispose();
     }
 
+    private async Task BeginPartitionAsync(ushort partition, WriteOperation first, long position)
+    {
+        _highestPartition = partition;
+        await CompleteAsync();
+        await AddAsync(first, position);
+    }
+
     private Batch Begin(long position)
     {
         var batch = new Batch(position);
@@ -144,7 +163,9 @@ internal sealed class BulkWriter(
     {
         await _slots.WaitAsync(interrupted);
         var before = _last[partition];
-        _last[partition] = Task.Run(() => WriteInTurnAsync(before, batch));
+        var started = (IsSorted ? _started : Task.CompletedTask)
+            .ContinueWith(_ => WriteInTurnAsync(before, batch), TaskScheduler.Default);
+        (_started, _last[partition]) = (started, started.Unwrap());
         ThrowIfFailed();
     }
 
@@ -180,40 +201,44 @@ internal sealed class BulkWriter(
         {
             try
             {
-                var result = await retry.RunAsync(_ => TryWriteAsync(operations), interrupted);
+                var result = await retry.RunAsync(_ => TryWriteAsync(batch), interrupted);
                 Undo?.Note(result);
                 Interlocked.Add(ref _written, count);
                 return;
             }
             catch (KvException exists) when (exists.Code == KvError.ConditionFailed)
             {
-                batch.Operations = count == 1 && OnConflict is null ? new WriteBatch() : await StillValidAsync(operations);
+                var isPlain = count == 1 && OnConflict is null && !batch.IsUncertain;
+                (batch.Operations, var done) = isPlain ? (new WriteBatch(), 0) : await StillValidAsync(operations);
                 operations.Dispose();
-                Interlocked.Add(ref _kept, count - batch.Operations.Count);
+
+                // A batch is atomic. So if an attempt has written it, all of its records are there.
+                var isOwn = batch.IsUncertain && done == count;
+                Interlocked.Add(ref isOwn ? ref _written : ref _kept, count - batch.Operations.Count);
             }
         }
     }
 
-    private async Task<WriteResult> TryWriteAsync(WriteBatch operations)
+    private async Task<WriteResult> TryWriteAsync(Batch batch)
     {
         try
         {
-            return await client.BatchAsync(operations, mode, interrupted);
+            return await client.BatchAsync(batch.Operations, mode, hasId: !IsSorted, interrupted);
         }
         catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
         {
-            _isUncertain = true;
+            _isUncertain = batch.IsUncertain = true;
             throw;
         }
     }
 
-    /// <summary>Returns the operations whose conditions hold.</summary>
-    private async Task<WriteBatch> StillValidAsync(WriteBatch operations)
+    /// <summary>Returns the operations whose conditions hold, and how many keys have the wanted state already.</summary>
+    private async Task<(WriteBatch Valid, int Done)> StillValidAsync(WriteBatch operations)
     {
         var writes = new List<WriteOperation>(operations.Count);
         foreach (var view in operations)
             writes.Add(new WriteOperation(view.Kind, view.Key.ToArray(), view.Value.ToArray(), Condition: view.Condition));
-        var holds = new List<bool>(writes.Count);
+        var (holds, done) = (new List<bool>(writes.Count), 0);
         foreach (var some in writes.Chunk(ReadAtOnce))
         {
             foreach (var (write, stored) in some.Zip(await retry.RunAsync(_ => ReadAsync(some), interrupted)))
@@ -222,6 +247,7 @@ internal sealed class BulkWriter(
 
                 // After a lost reply, the condition fails because of this very write.
                 var isDone = write.Kind == WriteKind.Delete ? !stored.Found : stored.Found && stored.Value.Span.SequenceEqual(write.Value.Span);
+                if (isDone) done++;
                 if (!holds[^1] && !isDone) OnConflict?.Invoke(write.Key.ToArray());
             }
         }
@@ -230,7 +256,7 @@ internal sealed class BulkWriter(
         var place = 0;
         foreach (var operation in operations)
             if (holds[place++]) valid.Add(operation);
-        return valid;
+        return (valid, done);
     }
 
     private static bool Holds(WriteCondition condition, in ReadResult stored) => condition.Kind switch

@@ -38,7 +38,7 @@ internal sealed class SimGateway : IAsyncDisposable
         FrameType[] forwarded =
         [
             FrameType.Write, FrameType.Get, FrameType.Scan, FrameType.KeyHistory, FrameType.PurgeHistory, FrameType.Sizes,
-            FrameType.ChangeTopology,
+            FrameType.ChangeTopology, FrameType.Export,
         ];
         foreach (var type in forwarded)
             _node.On(type, body => Locked(() => Forward(type, body)));
@@ -48,6 +48,7 @@ internal sealed class SimGateway : IAsyncDisposable
             if (type == FrameType.Write) Interfere();
             if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
             var reply = cluster.Await(cluster.Send(1, type, body, author: author));
+            if (type == FrameType.Write && AfterWrite?.Invoke() is { } instead) return instead;
             return new ScriptedReply(reply.Type, reply.Body);
         }
     }
@@ -60,6 +61,9 @@ internal sealed class SimGateway : IAsyncDisposable
 
     /// <summary>Runs before each write of kvctl, and may answer in the place of the cluster.</summary>
     public Func<ScriptedReply?>? BeforeWrite { get; set; }
+
+    /// <summary>Runs after each write of kvctl, and may replace the cluster's reply.</summary>
+    public Func<ScriptedReply?>? AfterWrite { get; set; }
 
     /// <param name="isTerminal">Whether a user sits there, and answers yes.</param>
     public async Task<CtlRun> RunAsync(bool isTerminal, params string[] words)
