@@ -74,11 +74,14 @@ internal sealed class SnapshotCopyCommand : CtlCommand
         if (remote.Split('/')[0].Contains(':')) return null;
         if (!Path.IsPathRooted(remote)) return $"'{remote}' is no remote: write NAME:PATH, or an absolute path";
         if (IdOf(directory) is not { } own) return null;
+        var parents = new List<(uint Major, uint Minor, ulong Inode)>();
         for (var path = Path.GetFullPath(remote); path is not null; path = Path.GetDirectoryName(path))
-            if (IdOf(path) == own) return $"'{remote}' is within '{directory}': name a place on another host";
-        return null;
+            if (IdOf(path) is { } parent) parents.Add(parent);
+        if (parents.Contains(own)) return $"'{remote}' is within '{directory}': name a place on another host";
+        if (parents is not [var nearest, ..] || (nearest.Major, nearest.Minor) != (own.Major, own.Minor)) return null;
+        return $"'{remote}' is on the file system of '{directory}': mount the other one. If you mean this, write :local:{remote}";
     }
 
-    private static (uint, uint, ulong)? IdOf(string directory) =>
+    private static (uint Major, uint Minor, ulong Inode)? IdOf(string directory) =>
         FileStatus.Of($"{directory}/.") is { } status ? (status.DeviceMajor, status.DeviceMinor, status.Inode) : null;
 }

@@ -18,6 +18,8 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
 internal sealed class ImportCommand : CtlCommand
 {
+    private const int MaxManualBytes = 256 << 10;
+
     private readonly Argument<string> _source = Parameters.Operand(
         "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
@@ -51,6 +53,13 @@ internal sealed class ImportCommand : CtlCommand
     }
 
     public override bool NeedsThroughput => true;
+
+    public override bool ServesPrograms => true;
+
+    /// <summary>A small file is mostly configuration. A bulk load would push everything else out of the history.</summary>
+    public override string? ManualMessage(ParseResult parse) =>
+        parse.GetRequiredValue(_source) is not "-" and var path
+        && new FileInfo(SnapshotPath.Of(path)) is { Exists: true, Length: > 0 and <= MaxManualBytes } ? "" : null;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -97,6 +106,12 @@ internal sealed class ImportCommand : CtlCommand
         await Confirmation.WarnAsync(context, doubt, asks: true);
         if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
             context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
+        if (replaces && context.Settings.ManualMessage is null && context.Streams.ErrorIsTerminal)
+        {
+            context.Say($"kvctl: the history of manual changes does not record a pipe, or a file above {MaxManualBytes >> 10} KiB. "
+                + "Without a history of the prefix, only a backup can undo this import");
+        }
+
         if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
     }
 

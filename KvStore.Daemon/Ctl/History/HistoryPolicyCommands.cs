@@ -72,7 +72,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
             .FirstOrDefaultAsync(context.Interrupted);
         return lost is null ? null
             : $"the new history begins empty, which deletes past values such as those of '{KeyText.Display(lost.Key.Span)}'. "
-            + "Make a rollback first, if you need one";
+            + "No rollback can bring them back afterwards";
     }
 }
 

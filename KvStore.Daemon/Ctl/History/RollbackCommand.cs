@@ -77,7 +77,7 @@ internal sealed class RollbackCommand : CtlCommand
     private static KvException NothingRecorded(byte[] prefix) => new(
         KvError.NotFound, $"no manual change under '{KeyText.Display(prefix)}' is recorded since then, so nothing was changed")
     {
-        Advice = "check the prefix and the time. Imports and the writes of programs have no history here: use a backup, "
+        Advice = "check the prefix and the time. Large imports and the writes of programs have no history here: use a backup, "
             + "'kvctl snapshot restore DIRECTORY --at TIME --prefix PREFIX --overwrite'",
     };
 

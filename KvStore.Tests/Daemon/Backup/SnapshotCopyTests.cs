@@ -160,6 +160,7 @@ internal sealed class SnapshotCopyTests
         (await RunAsync("unknown:kvd")).Error.ShouldContain("try 'rclone lsf unknown:kvd'");
         (await RunAsync("vault")).Error.ShouldContain("write NAME:PATH");
         (await RunAsync(_local.PathOf("copy"))).Error.ShouldContain("on another host");
+        (await RunAsync(_remote.PathOf("unmounted"))).Error.ShouldContain("mount the other one");
         File.Delete($"{_tools}/rclone");
         (await CopyAsync(ExitCode.Unclassified)).Error.ShouldContain("sudo apt install rclone");
         State.HasFailed.ShouldBeTrue();
@@ -187,7 +188,7 @@ internal sealed class SnapshotCopyTests
 
     private async Task<CtlRun> CopyAsync(int code = ExitCode.Done, params string[] options)
     {
-        var run = await RunAsync(_remote.Path, options);
+        var run = await RunAsync($":local:{_remote.Path}", options);
         run.Code.ShouldBe(code, run.Out + run.Error);
         return run;
     }

@@ -1,14 +1,12 @@
 using System.Text;
-using System.Text.RegularExpressions;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Shared.Plans;
 
 namespace KvStore.Daemon.Ctl.Data.Input;
 
 /// <summary>Recognises the files of a directory that are probably not meant to be stored as they are.</summary>
-internal static partial class FileDoubts
+internal static class FileDoubts
 {
-    private const int SearchedBytes = 64 << 10;
     private const string LeaveOut = "leave it out with --exclude or --tracked";
 
     private static readonly PathPatterns s_leftovers = new(
@@ -32,11 +30,13 @@ internal static partial class FileDoubts
     public static string? Of(string name, ReadOnlyMemory<byte> content, bool trims)
     {
         if (s_leftovers.Match(name, isDirectory: false)) return $"looks like an editor's leftover: {LeaveOut}";
-        if (AgeIdentity.IsEncrypted(content.Span)) return null;
+        if (HasConflict(content.Span)) return "has the markers of a merge conflict: resolve it";
+        if (AgeIdentity.IsEncrypted(content.Span))
+            return IsTruncatedArmor(content.Span) ? "is a truncated file of age: encrypt the value again" : null;
         if (content.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
             return "is a pointer of Git LFS, not the file itself: run 'git lfs pull'";
         if (HasSecretName(name)) return $"looks like local secrets: encrypt it with age, or {LeaveOut}";
-        if (HasPrivateKey(content.Span)) return $"contains a private key: encrypt it with age, or {LeaveOut}";
+        if (SecretKeys.HasPrivateKey(content.Span)) return $"contains a private key: encrypt it with age, or {LeaveOut}";
         if (HasPassword(name, content.Span)) return $"looks like a plain secret: encrypt it with age, or {LeaveOut}";
         if (trims && content.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
             return "is UTF-16, and is not trimmed: save it as UTF-8";
@@ -47,24 +47,14 @@ internal static partial class FileDoubts
     private static bool HasSecretName(string name) =>
         s_secrets.Match(name, isDirectory: false) && !s_templates.Match(name, isDirectory: false);
 
-    /// <summary>Looks for the name of a secret, also among the variables of a file, and for a URL with a password.</summary>
-    private static bool HasPassword(string name, ReadOnlySpan<byte> content)
-    {
-        if (content.IsEmpty || s_templates.Match(name, isDirectory: false)) return false;
-        var text = Encoding.Latin1.GetString(content[..Math.Min(content.Length, SearchedBytes)]);
-        if (text.StartsWith("-----BEGIN ", StringComparison.Ordinal)) return false;
-        var variables = name.EndsWith(".env", StringComparison.Ordinal)
-            ? Assignment().Matches(text).Select(match => match.Groups[1].Value) : [];
-        return variables.Append(name).Any(one => SecretKeys.Matches(Encoding.UTF8.GetBytes(one)))
-            || UrlWithPassword().IsMatch(text);
-    }
+    /// <summary>A certificate is public, although its name ends like that of a key.</summary>
+    private static bool HasPassword(string name, ReadOnlySpan<byte> content) =>
+        !content.IsEmpty && !content.StartsWith("-----BEGIN "u8) && !s_templates.Match(name, isDirectory: false)
+        && (SecretKeys.Matches(Encoding.UTF8.GetBytes(name)) || SecretKeys.AreIn(content));
 
-    [GeneratedRegex(@"^(?:export )?(\w+)=\S", RegexOptions.Multiline)]
-    private static partial Regex Assignment();
+    private static bool IsTruncatedArmor(ReadOnlySpan<byte> content) =>
+        !content.StartsWith("age-encryption.org/"u8) && content.IndexOf("-----END AGE ENCRYPTED FILE-----"u8) < 0;
 
-    [GeneratedRegex(@"://[\w.%-]+:[^\s/@$<{]{1,256}@")]
-    private static partial Regex UrlWithPassword();
-
-    private static bool HasPrivateKey(ReadOnlySpan<byte> content) =>
-        content.IndexOf("PRIVATE KEY-----"u8) >= 0 || content.IndexOf("AGE-SECRET-KEY-1"u8) >= 0;
+    private static bool HasConflict(ReadOnlySpan<byte> content) =>
+        (content.StartsWith("<<<<<<< "u8) || content.IndexOf("\n<<<<<<< "u8) >= 0) && content.IndexOf("\n>>>>>>> "u8) >= 0;
 }

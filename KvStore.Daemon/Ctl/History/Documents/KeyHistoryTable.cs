@@ -27,7 +27,8 @@ internal sealed class KeyHistoryTable
 
     public void Add(KeyHistory history, RecordedChange change, string? diff)
     {
-        var isMasked = MasksSecrets && SecretKeys.Matches(history.Key.Span);
+        var isMasked = MasksSecrets && (SecretKeys.Matches(history.Key.Span)
+            || history.Changes.Any(one => one.Value is { } value && SecretKeys.AreIn(value.Span)));
         var message = change.By.Message is { Length: > 0 } text ? $": {KeyText.Display(Encoding.UTF8.GetBytes(text))}" : "";
         _rows.Add(new Row(
             change with { Value = null }, KeyText.Display(history.Key.Span), KeyChangeDocument.AuthorOf(history, change) + message,

@@ -192,10 +192,13 @@ internal sealed class KeyPlan(PlanDetail detail)
             record.Revision, keepsValue ? record.Value.ToArray() : null);
     }
 
+    private static bool HasSecret(in Stored stored, in WriteOperation write) =>
+        SecretKeys.Matches(write.Key.Span) || SecretKeys.AreIn(write.Value.Span) || SecretKeys.AreIn(stored.Value);
+
     private WriteOperation Note(string action, in Stored stored, in WriteOperation write)
     {
         var diff = detail < PlanDetail.MaskedValues ? null
-            : detail == PlanDetail.MaskedValues && SecretKeys.Matches(write.Key.Span) ? SecretKeys.Mask
+            : detail == PlanDetail.MaskedValues && HasSecret(stored, write) ? SecretKeys.Mask
             : ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span);
         _diffBytes += 2L * (diff?.Length ?? 0);
         _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff);

@@ -29,7 +29,8 @@ internal sealed class UndoHint(byte[] prefix, KeyHistoryReply? before)
             var text = KeyText.Display(prefix);
             var isPlain = text == Encoding.UTF8.GetString(prefix) && !text.Contains('\'') && text[0] != '-' && text[^1] != '*';
             var name = isPlain ? $"'{text}'" : $"{Convert.ToBase64String(prefix)} --key-base64";
-            return $"To undo: kvctl rollback --prefix {name} --to {time}\n";
+            return "The next command also undoes later changes under the prefix. With --plan, it only lists them.\n"
+                + $"To undo: kvctl rollback --prefix {name} --to {time}\n";
         }
     }
 

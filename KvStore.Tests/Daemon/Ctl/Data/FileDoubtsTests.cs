@@ -24,6 +24,8 @@ internal sealed class FileDoubtsTests
     [TestCase("cluster.secret", "x", "plain secret")]
     [TestCase("tokens/ci", "kvd://ci:abc123@host1:7400", "plain secret")]
     [TestCase("prod.env", "A=1\nDB_PASSWORD=x", "plain secret")]
+    [TestCase("a", "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl", "truncated")]
+    [TestCase("a.yaml", "<<<<<<< HEAD\na: 1\n=======\na: 2\n>>>>>>> main\n", "merge conflict")]
     public void A_doubtful_file_is_recognised(string name, string content, string doubt) =>
         Of(name, content).ShouldNotBeNull().ShouldContain(doubt);
 
@@ -36,7 +38,7 @@ internal sealed class FileDoubtsTests
     [TestCase(".env.example", "A=")]
     [TestCase(".gitignore", "*.swp")]
     [TestCase("ca.pem", "-----BEGIN CERTIFICATE-----")]
-    [TestCase("a.json", "-----BEGIN AGE ENCRYPTED FILE-----\n")]
+    [TestCase("a.json", "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n")]
     [TestCase(".env", "age-encryption.org/v1\n")]
     public void A_usual_or_encrypted_file_raises_no_doubt(string name, string content) =>
         Of(name, content).ShouldBeNull();

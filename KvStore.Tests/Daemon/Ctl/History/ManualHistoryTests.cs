@@ -40,6 +40,34 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
+    public async Task An_import_of_a_small_file_is_undone()
+    {
+        await using var scene = Scene();
+        scene.Put("{shop}/A", "old");
+        var time = scene.Mark();
+        await scene.RunAsync("import", WriteFile(scene, "A=wrong\nB=wrong"), "--format", "env", "--prefix", "{shop}/");
+
+        (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", time)).Code.ShouldBe(0);
+        (scene.ValueOf("{shop}/A"), scene.ValueOf("{shop}/B")).ShouldBe(("old", null));
+    }
+
+    [TestCase("AGE-SECRET-KEY-1hunter2")]
+    [TestCase("postgres://shop:hunter2@db/shop")]
+    [TestCase("A=1\nDB_PASSWORD=hunter2")]
+    public async Task A_terminal_masks_a_secret_under_any_key(string secret)
+    {
+        await using var scene = Scene();
+        await scene.RunAsync("put", "k", secret);
+        await scene.RunAsync("put", "k", "new");
+        foreach (var words in (string[][])[["history", "show", "k", "--diff"], ["rollback", "k", "--plan"]])
+        {
+            var shown = (await scene.Gateway.RunAsync(isTerminal: true, words)).Out;
+            shown.ShouldContain(SecretKeys.Mask);
+            shown.ShouldNotContain("hunter2");
+        }
+    }
+
+    [Test]
     public async Task A_gap_is_shown_and_no_read_guesses_within_it()
     {
         await using var scene = Scene();
@@ -60,18 +88,18 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
-    public async Task Programs_imports_and_counters_leave_no_history_and_old_clients_see_no_policy()
+    public async Task Programs_large_imports_and_counters_leave_no_history_and_old_clients_see_no_policy()
     {
         await using var scene = Scene();
         var time = scene.Mark();
         scene.Put("k", "program");
         await scene.RunAsync("add", "n");
-        await scene.Gateway.RunAsync(isTerminal: false, "import", WriteFile(scene, """{"key":"i","value":"v"}"""));
+        await scene.Gateway.RunAsync(isTerminal: false, "import", WriteFile(scene, """{"key":"i","value":"v"}""" + new string('\n', 300_000)));
         scene.ValueOf("i").ShouldBe("v");
         (await BytesAsync(scene)).ShouldBe(0);
         (await scene.RunAsync("rollback", "k")).Code.ShouldBe(2);
         var rollback = await scene.RunAsync("rollback", "--prefix", "i", "--to", time);
-        (rollback.Code, rollback.Error.Contains("Imports and the writes of programs", StringComparison.Ordinal)).ShouldBe((2, true));
+        (rollback.Code, rollback.Error.Contains("imports and the writes of programs", StringComparison.Ordinal)).ShouldBe((2, true));
 
         await scene.RunAsync("put", "k", "manual");
         var old = new KeyHistoryRequest(HistoryScope.Prefix, "k"u8.ToArray()) { Partition = scene.Cluster.PartitionOf("k").Value };
