@@ -136,10 +136,24 @@ internal sealed class RaftSnapshotTests
         var options = new NodeOptions { Shards = 1, WalSegmentBytes = 16 << 20, WalRetentionBytes = 32 << 20, MemTableBytes = 4 << 20, MoveRate = 1 << 20 };
         using var cluster = new SimCluster(1, nodes: 4, partitions: 16, options).Led();
         var partition = cluster.PartitionOf("{large}");
-        for (var i = 0; i < 6; i++) cluster.Await(cluster.Put(1, $"{{large}}{i % 2}", new string('x', 12 << 20))).Type.ShouldBe(FrameType.WriteReply);
+        var incompressible = new Random(1).GetHexString(12 << 20);
+        for (var i = 0; i < 6; i++) cluster.Await(cluster.Put(1, $"{{large}}{i % 2}", incompressible)).Type.ShouldBe(FrameType.WriteReply);
         var three = cluster.WantedOf(partition).Select(node => (int)node.Value).ToList();
         cluster.Want(partition, three[0], three[1], 10 - three.Sum());
         cluster.World.RunUntil(() => cluster.IsSettled(partition), 100 * Second).ShouldBeTrue(cluster.Told);
+        cluster[10 - three.Sum()].Counters.SnapshotsInstalled.ShouldBe(1);
+    }
+
+    /// <summary>A plan divides the size of the tables by the rate. Uncompressed, these records would take 25 s.</summary>
+    [Test]
+    public void The_rate_counts_compressed_bytes()
+    {
+        using var cluster = Started(moveRate: 64 << 10, out _, records: 0);
+        var partition = cluster.PartitionOf("{text}");
+        for (var i = 0; i < 160; i++) cluster.Await(cluster.Put(1, $"{{text}}{i}", new string('x', 10_000)));
+        var three = cluster.WantedOf(partition).Select(node => (int)node.Value).ToList();
+        cluster.Want(partition, three[0], three[1], 10 - three.Sum());
+        cluster.World.RunUntil(() => cluster.IsSettled(partition), 5 * Second).ShouldBeTrue(cluster.Told);
         cluster[10 - three.Sum()].Counters.SnapshotsInstalled.ShouldBe(1);
     }
 

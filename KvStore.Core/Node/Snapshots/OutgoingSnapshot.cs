@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
@@ -16,6 +17,7 @@ internal sealed class OutgoingSnapshot
 
     private readonly ByteBuffer _block = new();
     private int _blockSent;
+    private byte _endOfBlock = SnapshotTransfer.EndOfBlock;
     private bool _hasMore = true;
 
     public required PartitionStore Store { get; init; }
@@ -85,13 +87,16 @@ internal sealed class OutgoingSnapshot
     }
 
     /// <summary>Writes the next part, and returns how many bytes of the snapshot it holds. May block on the disk.</summary>
-    public int WritePart(ByteBuffer frame)
+    /// <param name="compresses">Compressed chunks are about as large as their tables, from which plans predict the time.</param>
+    public int WritePart(ByteBuffer frame, bool compresses)
     {
         if (_blockSent == _block.Length)
         {
             _block.Clear();
             _blockSent = 0;
             _hasMore = Export!.Read(_block, ChunkBytes);
+            _endOfBlock = compresses ? SnapshotTransfer.EndOfCompressedBlock : SnapshotTransfer.EndOfBlock;
+            if (compresses) Compress();
         }
 
         var part = _block.Written[_blockSent..];
@@ -101,9 +106,18 @@ internal sealed class OutgoingSnapshot
         HasEnded = isEnd && !_hasMore;
         var wire = new WireWriter(frame);
         wire.UInt32(Sent++);
-        wire.UInt8(isEnd ? SnapshotTransfer.EndOfBlock : (byte)0);
+        wire.UInt8(isEnd ? _endOfBlock : (byte)0);
         wire.Bytes(part);
         wire.Complete();
         return part.Length;
+    }
+
+    private void Compress()
+    {
+        using var rental = SpareBuffers.Rent(out var scratch);
+        var stored = scratch.Take(BlockCodec.MaxStoredBytes(_block.Length));
+        var length = BlockCodec.Store(_block.Written, BlockKind.Data, compress: true, fileNumber: 0, offset: 0, stored).Length;
+        _block.Clear();
+        _block.Append(stored[..BlockCodec.MaxStoredBytes(length)]);
     }
 }

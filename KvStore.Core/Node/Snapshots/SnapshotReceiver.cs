@@ -6,6 +6,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -142,17 +143,19 @@ internal sealed class SnapshotReceiver(
         incoming.Next++;
         incoming.LastNs = context.Clock.BootTimeNs;
         incoming.Block.Append(reader.ReadBytes(reader.Remaining));
-        if (end == SnapshotTransfer.EndOfBlock && !TakeBlock(key, incoming)) return;
+        var isCompressed = end == SnapshotTransfer.EndOfCompressedBlock;
+        if ((isCompressed || end == SnapshotTransfer.EndOfBlock) && !TakeBlock(key, incoming, isCompressed)) return;
         var next = incoming.Next;
         if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, SnapshotAnswer.Continue));
         else Ack(from, stream, next, SnapshotAnswer.Continue);
     }
 
     /// <summary>Returns false if the stream has ended.</summary>
-    private bool TakeBlock((NodeId From, ulong Stream) key, Incoming incoming)
+    private bool TakeBlock((NodeId From, ulong Stream) key, Incoming incoming, bool isCompressed)
     {
         try
         {
+            if (isCompressed) Decompress(incoming.Block);
             if (incoming.Ingest is null)
             {
                 Begin(incoming);
@@ -183,6 +186,18 @@ internal sealed class SnapshotReceiver(
         incoming.Into.Post(replica => replica.OnSnapshotInstalled(incoming.State, incoming.Configuration, merged));
         Ack(key.From, key.Stream, incoming.Next, SnapshotAnswer.Installed);
         return false;
+    }
+
+    private static void Decompress(ByteBuffer block)
+    {
+        const string Name = "snapshot chunk";
+        if (block.Length < TableFormat.TrailerBytes) throw new FormatException("a block is truncated");
+        using var rental = SpareBuffers.Rent(out var stored);
+        stored.Append(block.Written);
+        var length = BlockCodec.Check(stored.Written, BlockKind.Data, fileNumber: 0, offset: 0, Name, out var isCompressed);
+        block.Clear();
+        if (isCompressed) BlockCodec.Decompress(stored.Written, block.Take(length), Name, offset: 0);
+        else block.Append(stored.Written[..length]);
     }
 
     /// <summary>Returns what the snapshot repairs, or null if the replica only lags.</summary>

@@ -43,7 +43,7 @@ internal enum SnapshotAnswer : byte
 /// </para>
 /// <para>
 /// Both directions run on one thread, which may block on the disk. The frames use the bulk lane, with the stream id as request id. Begin is the offer {u16
-/// partition, u64 to replica, u64 index, i64 estimated bytes}. Part is {u32 number, u8 1 = the block ends or 2 = aborted, bytes}. Ack is {u32 next number
+/// partition, u64 to replica, u64 index, i64 estimated bytes}. Part is {u32 number, u8 whether and how the block ends, bytes}. Ack is {u32 next number
 /// wanted, u8 <see cref="SnapshotAnswer"/>}. The first block is {u64 index, u64 term, u64 log time, configuration}, and each later one is a
 /// <see cref="SnapshotChunk"/>.
 /// </para>
@@ -66,6 +66,9 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
 
     /// <summary>The sender has aborted the stream, and the receiver need not wait for more.</summary>
     public const byte Aborted = 2;
+
+    /// <summary>The block ends, and is stored as in a table (<see cref="Storage.Table.BlockCodec"/>). It needs feature level 4.</summary>
+    public const byte EndOfCompressedBlock = 3;
 
     /// <summary>A stream without progress for this long has ended. At the slowest rate, a part waits for most of it.</summary>
     public const long SilenceNs = 30_000_000_000;

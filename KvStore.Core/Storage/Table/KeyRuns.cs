@@ -10,6 +10,7 @@ internal sealed class KeyRuns
     private const int MaxBoundBytes = 96;
 
     private readonly List<(byte[] First, byte[] Last)> _runs = [];
+    private readonly HashSet<int> _spaces = [];
     private readonly byte[] _last = new byte[MaxBoundBytes];
     private int _lastBytes;
     private byte[]? _first;
@@ -22,11 +23,15 @@ internal sealed class KeyRuns
         {
             Complete();
             _first = key.ToArray();
+            _spaces.Add(SpaceOf(key));
         }
 
         key.CopyTo(_last);
         _lastBytes = key.Length;
     }
+
+    /// <summary>Whether the table has any record in the partition and the space of a storage key.</summary>
+    public bool HasSpaceOf(ReadOnlySpan<byte> key) => _spaces.Contains(SpaceOf(key));
 
     /// <summary>Ends the last run.</summary>
     public void Complete()
@@ -49,4 +54,6 @@ internal sealed class KeyRuns
 
         return false;
     }
+
+    private static int SpaceOf(ReadOnlySpan<byte> key) => (StorageKey.PartitionOf(key).Value << 8) | key[StorageKey.PrefixBytes - 1];
 }

@@ -56,7 +56,8 @@ internal sealed class TableFile(
     public TableReader? ReaderIfOpen => Volatile.Read(ref _reader);
 
     /// <summary>Whether the table may have the record with a storage key.</summary>
-    public bool Covers(ReadOnlySpan<byte> storageKey) => Info.Covers(storageKey) && MayHold(StorageKey.GenerationOf(storageKey));
+    public bool Covers(ReadOnlySpan<byte> storageKey) =>
+        Info.Covers(storageKey) && MayHold(StorageKey.GenerationOf(storageKey)) && Info.Runs?.HasSpaceOf(storageKey) != false;
 
     /// <summary>Whether it may have records of a generation. So a corrupt table does not affect a partition that was replaced after it was written.</summary>
     public bool MayHold(Generation generation) => generation.CompareTo(next) < 0;
