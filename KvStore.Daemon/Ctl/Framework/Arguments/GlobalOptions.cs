@@ -79,7 +79,7 @@ internal sealed class GlobalOptions
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             IsProgram = manual == "false" || (manual == "" && environment(HeldLock.Variable) is { Length: > 0 }),
-            Inherited = [.. VariablesFor(endpoints, tokenFile), (ManualVariable, manual == "" ? "false" : manual)],
+            Inherited = [.. VariablesFor(endpoints, tokenFile)],
             EmptyVariable = isForOwnNode || isNamed ? null : EmptyVariableOf(environment),
             IgnoredVariable = isForOwnNode && !isNamed ? OtherClusterVariableOf(environment) : null,
         };

@@ -164,6 +164,11 @@ internal static class ChildProcess
         var variables = Spawn.OwnStrings("environ");
         foreach (var (name, value) in context.Settings.Inherited) Set(variables, name, value);
         foreach (var (name, value) in added) Set(variables, name, value);
+
+        // The command writes as a program. The variable of a lock says that already.
+        var isDecided = context.Streams.Environment(GlobalOptions.ManualVariable) is { Length: > 0 }
+            || added.Any(variable => variable.Name == HeldLock.Variable);
+        if (!isDecided) Set(variables, GlobalOptions.ManualVariable, "false");
         return variables;
     }
 
