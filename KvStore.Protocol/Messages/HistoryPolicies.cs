@@ -33,7 +33,12 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
 
     public (ushort Keep, ulong ForMs, bool IsManual) Rules => (Keep, ForMs, IsManual);
 
+    /// <summary>Whether a bootstrap has made it. No manual change precedes it, however late a partition logs it.</summary>
+    public bool IsInitial => IsManual && SinceIndex == 1 && CompleteMs == 0;
+
     /// <summary>The policy of a new cluster.</summary>
+    public static HistoryPolicy Initial => Manual with { SinceIndex = 1 };
+
     public static HistoryPolicy Manual { get; } = new(default, DefaultKeep, 7 * 86_400_000UL) { IsManual = true };
 
     public bool HasPrefix(ReadOnlySpan<byte> prefix) => Prefix.Span.SequenceEqual(prefix);

@@ -17,7 +17,11 @@ internal sealed class DefaultHistoryTests
         cluster.OutputOf("history", "show", "--prefix", "greet").ShouldMatch(@"delete +operator.*\n.*put +operator");
         cluster.Done("rollback", "greeting");
         cluster.OutputOf("get", "greeting").ShouldBe("hello");
-        cluster.OutputOf("history", "list").ShouldMatch(@"\(all keys\) +manual +20 +7d");
+        cluster.OutputOf("history", "list").ShouldMatch(@"\(all keys\) +manual +20 +7d +the bootstrap");
+
+        // The history is complete from before the moment at which each partition has logged its policy.
+        cluster.Done("rollback", "--prefix", "greet", "--to", "10m");
+        cluster.Operate("get", "greeting").ExitCode.ShouldBe(3);
     }
 
     [Test]

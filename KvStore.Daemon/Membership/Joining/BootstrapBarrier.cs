@@ -56,7 +56,7 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
             if (!Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
             var layout = Layout.None with { PreferredZones = [.. plan.PreferredZones] };
             var topology = Topology.Form(
-                plan.ClusterId, plan.Partitions, MembersOf(members), layout, plan.IsSecured, FeatureLevel.Newest, HistoryPolicy.Manual);
+                plan.ClusterId, plan.Partitions, MembersOf(members), layout, plan.IsSecured, FeatureLevel.Newest, HistoryPolicy.Initial);
             return new ClusterFile(topology, plan.Secret);
         }
     }

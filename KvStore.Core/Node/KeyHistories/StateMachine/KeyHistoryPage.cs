@@ -37,7 +37,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         var all = KeyHistoryState.PoliciesIn(view.System);
 
         // A partition that has logged no policy yet logs the manual one before its first manual change.
-        if (all.Version == 0 && wanted.HasManual) all = all.With(wanted.All[0] with { CompleteMs = clockMs });
+        if (all.Version == 0 && wanted is { HasManual: true, All: [var manual, ..] })
+            all = all.With(manual.IsInitial ? manual : manual with { CompleteMs = clockMs });
         return all.For(request.IncludesManual).Within(request.Prefix) with { Version = all.Version };
     }
 

@@ -39,6 +39,7 @@ internal sealed class KeyHistoryPolicyEntry : EntryHandler
         // Keys that had a history keep it under their new policy, which therefore reaches back no further than any of the old ones.
         HistoryPolicy Continued(HistoryPolicy policy)
         {
+            if (current.Version == 0 && policy.IsInitial) return policy;
             if (current.Find(policy.Prefix.Span) is not { } around || around.IsManual != policy.IsManual)
                 return policy with { SinceIndex = index, CompleteMs = nowMs };
             var replaced = current.All.Where(old => ReferenceEquals(wanted.Find(old.Prefix.Span), policy)).Append(around);

@@ -39,7 +39,7 @@ internal static class PolicyDocument
             table.Add(
                 policy.Prefix.IsEmpty ? "(all keys)" : KeyText.Display(policy.Prefix.Span), policy.IsManual ? "manual" : "all",
                 $"{policy.Keep}", DurationText.Format((long)policy.ForMs),
-                DocumentWriter.MomentText(policy.CompleteMs));
+                policy.CompleteMs == 0 ? "the bootstrap" : DocumentWriter.MomentText(policy.CompleteMs));
         }
 
         var text = $"{table}A key with more than KEEP changes, or a purged one, reaches less far back.\n";
