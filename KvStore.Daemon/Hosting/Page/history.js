@@ -79,7 +79,9 @@ export const showHistory = async record => {
     $('history').hidden = !changes;
     $('recorded').replaceChildren(...(changes ?? []).map((change, index) => rowOf(record, change, changes[index + 1], index === 0)));
     const gaps = changes?.[0]?.only_manual ? ' Those of programs are not recorded.' : '';
-    show($('history-note'), changes?.length ? `Changes before ${moment(changes[0].complete_since)} may be missing.${gaps}` : 'No change is recorded.');
+    const since = changes?.[0]?.complete_since;
+    const reach = Date.parse(since) > 0 ? `Changes before ${moment(since)} may be missing.` : 'The history reaches back to the bootstrap.';
+    show($('history-note'), changes?.length ? `${reach}${gaps}` : 'No change is recorded.');
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
