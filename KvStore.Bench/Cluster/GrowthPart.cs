@@ -46,9 +46,7 @@ internal sealed class GrowthPart : IClusterPart
         foreach (int records in sizes.Distinct().Order())
         {
             await Console.Error.WriteLineAsync($"growth: {records} records");
-            await using var cluster = (KvdCluster)_common.Catalog(arguments).Create("kvd");
-            await cluster.StartAsync(cancellation);
-            all.Add(await new GrowthScenario(cluster, new KeySpace(records, ValueBytes)).RunAsync(cancellation));
+            all.Add(await MeasureAsync(arguments, records, cancellation));
         }
         return
         [
@@ -59,9 +57,34 @@ internal sealed class GrowthPart : IClusterPart
             .. Rows(all, "CPU of an import, per record", static figures => figures.ImportUs, "us", null),
             .. Rows(all, "the same without compaction", static figures => figures.ImportUs - figures.CompactionUs, "us", Goal.AtMost(1.2)),
             .. Rows(all, "write amplification", static figures => figures.WriteAmplification, "x", null),
+            .. Rows(all, "time of a restore, per GB", static figures => figures.Restore.SecondsPerGigabyte, "s", Goal.AtMost(1.15)),
+            .. Rows(all, "CPU of a restore, per record", static figures => figures.Restore.CpuUs, "us", null),
+            .. Rows(all, "amplification of a restore", static figures => figures.Restore.WriteAmplification, "x", null),
             .. all.Where(static figures => figures.Records < RecordsThatFillBuffers).SelectMany(static figures => MemoryRows([figures])),
             .. MemoryRows(all.FindAll(static figures => figures.Records >= RecordsThatFillBuffers)),
         ];
+    }
+
+    private async Task<GrowthFigures> MeasureAsync(ParseResult arguments, int records, CancellationToken cancellation)
+    {
+        string file = Path.Combine(arguments.GetValue(_common.DataParent)!, $"kvd-bench-{Environment.ProcessId}.snapshot");
+        try
+        {
+            GrowthFigures figures;
+            await using (var source = (KvdCluster)_common.Catalog(arguments).Create("kvd"))
+            {
+                await source.StartAsync(cancellation);
+                figures = await new GrowthScenario(source, new KeySpace(records, ValueBytes)).RunAsync(file, cancellation);
+            }
+
+            await using var target = (KvdCluster)_common.Catalog(arguments).Create("kvd");
+            await target.StartAsync(cancellation);
+            return figures with { Restore = await RestoreScenario.RunAsync(target, file, records, cancellation) };
+        }
+        finally
+        {
+            File.Delete(file);
+        }
     }
 
     private static IEnumerable<ReportRow> MemoryRows(List<GrowthFigures> all) =>

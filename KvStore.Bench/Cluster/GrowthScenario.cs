@@ -17,7 +17,10 @@ namespace KvStore.Bench.Cluster;
 /// <param name="RestartSeconds">From the start of all killed nodes until the cluster is healthy.</param>
 internal sealed record GrowthFigures(
     int Records, double ImportUs, double CompactionUs, double WriteAmplification, double FirstScanMs, double ScanMs, double SnapshotUs,
-    double MemoryMegabytes, double RestartSeconds);
+    double MemoryMegabytes, double RestartSeconds)
+{
+    public RestoreFigures Restore { get; init; } = new(0, 0, 0);
+}
 
 /// <summary>Imports records into an empty cluster, waits until it rests, and then scans it, saves a snapshot and restarts it.</summary>
 internal sealed class GrowthScenario(KvdCluster cluster, KeySpace keys)
@@ -25,15 +28,22 @@ internal sealed class GrowthScenario(KvdCluster cluster, KeySpace keys)
     private const int Scans = 21;
     private const int Restarts = 3;
 
-    public async Task<GrowthFigures> RunAsync(CancellationToken cancellation)
+    public static async Task<double> WriteAmplificationAsync(KvdCluster cluster, CancellationToken cancellation)
+    {
+        double compacted = await cluster.SumMetricAsync("kvd_compaction_bytes_total", cancellation);
+        return compacted == 0 ? 1 : 1 + (compacted / await cluster.SumMetricAsync("kvd_flush_bytes_total", cancellation));
+    }
+
+    /// <param name="file">Gets the snapshot.</param>
+    /// <param name="cancellation">Ends the run.</param>
+    public async Task<GrowthFigures> RunAsync(string file, CancellationToken cancellation)
     {
         double before = cluster.CpuSeconds;
         await BulkImport.RunAsync(cluster, keys, cancellation);
         await cluster.RestAsync(cancellation);
         double import = cluster.CpuSeconds - before;
         double compaction = cluster.Processes.Sum(static process => process.CpuSecondsOf("compaction"));
-        double flushed = await cluster.SumMetricAsync("kvd_flush_bytes_total", cancellation);
-        double compacted = await cluster.SumMetricAsync("kvd_compaction_bytes_total", cancellation);
+        double amplification = await WriteAmplificationAsync(cluster, cancellation);
 
         var scans = new List<double>();
         for (long i = 0; i < Scans; i++)
@@ -41,12 +51,10 @@ internal sealed class GrowthScenario(KvdCluster cluster, KeySpace keys)
             string start = Encoding.ASCII.GetString(keys[(int)(i * keys.Count / Scans)].Span);
             scans.Add(await CpuOfAsync(["scan", "--limit", "100", "--start", start], cancellation));
         }
-        string file = Path.Combine(cluster.DataPath, "growth.snapshot");
         double snapshot = await CpuOfAsync(["snapshot", "save", file], cancellation);
-        File.Delete(file);
 
         return new GrowthFigures(
-            keys.Count, 1e6 * import / keys.Count, 1e6 * compaction / keys.Count, compacted == 0 ? 1 : 1 + (compacted / flushed), 1e3 * scans[0],
+            keys.Count, 1e6 * import / keys.Count, 1e6 * compaction / keys.Count, amplification, 1e3 * scans[0],
             1e3 * Statistics.Median(scans.Skip(1)), 1e6 * snapshot / keys.Count, Memory.LargestMegabytes(cluster), await RestartAsync(cancellation));
     }
 

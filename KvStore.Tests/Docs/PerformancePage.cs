@@ -59,6 +59,9 @@ internal static class PerformancePage
             GrowthRow("CPU of a snapshot, per record", "µs"),
             GrowthRow("CPU of an import, per record", "µs"),
             GrowthRow("write amplification", "×"),
+            GrowthRow("time of a restore, per GB", "s"),
+            GrowthRow("CPU of a restore, per record", "µs"),
+            GrowthRow("amplification of a restore", "×"),
             GrowthRow("RSS of a node", "MB")),
         "listeners" => Table(
             ["request", "kvd, per second", "etcd, per second", "kvd's CPU", "etcd's CPU"],
