@@ -50,6 +50,14 @@ internal sealed class EditorTests : ServiceFixture
         if (message is not null) edit.Error.ShouldContain($"{message} {_temporary}");
     }
 
+    /// <summary>The shell around the editor ends first, and a moment later kvctl gets its signal.</summary>
+    [Test]
+    public void A_hangup_counts_although_the_editor_has_died_of_it_first()
+    {
+        using var edit = Edit("(while kill -0 $PPID; do :; done 2> /dev/null; kill -HUP 0) & kill -HUP $$");
+        edit.End().ExitCode.ShouldBe(128 + SigHup);
+    }
+
     [TestCase(SigHup)]
     [TestCase(SigTerm)]
     public void An_editor_that_runs_on_does_not_delay_the_end(int signal)
