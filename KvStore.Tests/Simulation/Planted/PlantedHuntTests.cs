@@ -21,7 +21,11 @@ internal sealed class PlantedHuntTests
         ["acked-by-everybody", "follower-acks-unsynced", "recycle-last-vote", "resend-after-break", "revoke-deletes-detached", "trimming-unnoticed"];
 
     /// <summary>These tests need real time or racing threads, which a hunt at idle priority does not give them.</summary>
-    private static readonly string[] RealTimeStories = ["EngineStressTests", "HolderTimeTests", "Storage.SnapshotTests", ".UndoModelTests."];
+    private static readonly string[] RealTimeStories =
+    [
+        "EngineStressTests", "HolderTimeTests", "Storage.SnapshotTests", ".UndoModelTests.",
+        "Concurrent_listings_find_each_new_directory",
+    ];
 
     [Test]
     public void The_simulation_finds_planted_bugs_and_nothing_without_them()

@@ -69,10 +69,11 @@ internal static class StorageBugs
         {
             Story = "EngineStressTests",
         },
+        // Here the filter waits a millisecond before it gets the prefixes, so that other readers come in time.
         new("filter-published-late", "a memtable's filter has a key's prefixes before it counts the key as covered",
             new PlantedEdit(
                 "KvStore.Core/Storage/MemTable/PrefixFilter.cs", "TryAdd(words, last, after)",
-                "Interlocked.Exchange(ref _covered, last->Number) >= 0 && TryAdd(words, last, after)"))
+                "Interlocked.Exchange(ref _covered, last->Number) >= 0 && !Thread.CurrentThread.Join(1) && TryAdd(words, last, after)"))
         {
             Story = "Concurrent_listings_find_each_new_directory",
         },
