@@ -9,6 +9,9 @@ namespace KvStore.Core.Ring;
 /// <param name="Replicas">How many replicas must be copied to other nodes.</param>
 public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
 {
+    /// <summary>What a move takes besides the copy: for the learners to open, and for the voters to change.</summary>
+    private const uint ReconfigurationSeconds = 2;
+
     /// <summary>What the operator should know besides the <see cref="ChangeWarnings"/> of every change, as a whole sentence.</summary>
     internal string? Warning { get; init; }
 
@@ -30,7 +33,7 @@ public readonly record struct ChangeResult(Topology Topology, ClusterOperation? 
             Replicas = (uint)Replicas,
             AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
             Bytes = (ulong)received.Sum(),
-            Seconds = (uint)Math.Ceiling((double)received.DefaultIfEmpty().Max() / moveRate),
+            Seconds = received.Count == 0 ? 0 : ReconfigurationSeconds + (uint)Math.Ceiling((double)received.Max() / moveRate),
             Warnings = [.. Warning is null ? [] : (string[])[Warning], .. isPlaced ? ChangeWarnings.Of(before, Topology, view) : []],
             GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true }
                 && !view.IsUp(new NodeId(begun.Node))

@@ -13,6 +13,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Checksums;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -29,6 +30,7 @@ namespace KvStore.Tests.Fuzzing.Targets;
 /// </summary>
 internal static class NodeTargets
 {
+    private const byte CompressedStream = 3;
     private const int HeadBytes = 6;
     private const long AfterEachNs = 20_000_000;
     private const long TimeoutNs = 1_000_000_000;
@@ -171,8 +173,18 @@ internal static class NodeTargets
 
     private static byte[] Numbers(params ulong[] numbers) => [.. numbers.SelectMany(BitConverter.GetBytes)];
 
-    private static void SayBlock(ArrayBufferWriter<byte> talk, byte stream, uint number, ReadOnlySpan<byte> block) =>
-        Say(talk, PeerFrame.SnapshotPart, stream, [.. BitConverter.GetBytes(number), SnapshotTransfer.EndOfBlock, .. block]);
+    private static void SayBlock(ArrayBufferWriter<byte> talk, byte stream, uint number, ReadOnlySpan<byte> block)
+    {
+        var end = stream == CompressedStream ? SnapshotTransfer.EndOfCompressedBlock : SnapshotTransfer.EndOfBlock;
+        if (stream == CompressedStream)
+        {
+            var stored = new byte[BlockCodec.MaxStoredBytes(block.Length)];
+            var length = BlockCodec.Store(block, BlockKind.Data, compress: true, fileNumber: 0, offset: 0, stored).Length;
+            block = stored.AsSpan(0, BlockCodec.MaxStoredBytes(length));
+        }
+
+        Say(talk, PeerFrame.SnapshotPart, stream, [.. BitConverter.GetBytes(number), end, .. block]);
+    }
 
     private static Decoded Listen(ReadOnlyMemory<byte> input)
     {
@@ -257,11 +269,18 @@ internal static class NodeTargets
         {
             var length = (int)Math.Min(BinaryPrimitives.ReadUInt32LittleEndian(talk[2..]), (uint)(talk.Length - HeadBytes));
 
-            // The first part of a stream has no checksum of its own.
-            if (talk[0] == (byte)PeerFrame.SnapshotPart && length > 5 + 24 && BinaryPrimitives.ReadUInt32LittleEndian(talk[HeadBytes..]) > 0)
-                BinaryPrimitives.WriteUInt32LittleEndian(talk[(HeadBytes + 5 + 4)..], Crc32C.Of(talk[(HeadBytes + 5 + 8)..(HeadBytes + length)]));
+            if (talk[0] == (byte)PeerFrame.SnapshotPart && length > 5 + 24) RepairPart(talk.Slice(HeadBytes, length));
             talk = talk[(HeadBytes + length)..];
         }
+    }
+
+    /// <summary>The first part of a stream has no checksum of its own, unless it is compressed.</summary>
+    private static void RepairPart(Span<byte> part)
+    {
+        if (part[4] == SnapshotTransfer.EndOfCompressedBlock)
+            BinaryPrimitives.WriteUInt64LittleEndian(part[^8..], StableHash.Of(part[5..^8], TableFormat.ChecksumSeed(0, 0)));
+        else if (BinaryPrimitives.ReadUInt32LittleEndian(part) > 0)
+            BinaryPrimitives.WriteUInt32LittleEndian(part[(5 + 4)..], Crc32C.Of(part[(5 + 8)..]));
     }
 
     private sealed class Mute : IPeerTransport
