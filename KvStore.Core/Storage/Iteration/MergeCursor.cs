@@ -10,21 +10,22 @@ namespace KvStore.Core.Storage.Iteration;
 internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordCursor
 {
     // A binary heap of the sources that have a record. The root is the one that is shown.
-    private readonly RecordCursor[] _heap = new RecordCursor[sources.Count];
-    private readonly int[] _ages = new int[sources.Count];
+    private readonly Source[] _heap = new Source[sources.Count];
     private int _count;
+
+    private readonly record struct Source(RecordCursor Cursor, int Age);
 
     public override bool IsValid => _count > 0;
 
-    public override ReadOnlySpan<byte> Key => _heap[0].Key;
+    public override ReadOnlySpan<byte> Key => _heap[0].Cursor.Key;
 
-    public override LogIndex Index => _heap[0].Index;
+    public override LogIndex Index => _heap[0].Cursor.Index;
 
-    public override RecordInfo Info => _heap[0].Info;
+    public override RecordInfo Info => _heap[0].Cursor.Info;
 
-    public override int ValueBytes => _heap[0].ValueBytes;
+    public override int ValueBytes => _heap[0].Cursor.ValueBytes;
 
-    public override ReadOnlySpan<byte> Value => _heap[0].Value;
+    public override ReadOnlySpan<byte> Value => _heap[0].Cursor.Value;
 
     public override void Seek(ReadOnlySpan<byte> key)
     {
@@ -32,9 +33,7 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
         for (var i = 0; i < sources.Count; i++)
         {
             sources[i].Seek(key);
-            if (!sources[i].IsValid) continue;
-            _heap[_count] = sources[i];
-            _ages[_count++] = i;
+            if (sources[i].IsValid) _heap[_count++] = new Source(sources[i], i);
         }
 
         for (var i = (_count / 2) - 1; i >= 0; i--) SiftDown(i);
@@ -43,8 +42,8 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
     /// <summary>Sources that are at an older record of the same key must first move past it. They are children of the root.</summary>
     public override void Next()
     {
-        while (_count > 1 && _heap[1].Key.SequenceEqual(_heap[0].Key)) Advance(1);
-        while (_count > 2 && _heap[2].Key.SequenceEqual(_heap[0].Key)) Advance(2);
+        while (_count > 1 && _heap[1].Cursor.Key.SequenceEqual(_heap[0].Cursor.Key)) Advance(1);
+        while (_count > 2 && _heap[2].Cursor.Key.SequenceEqual(_heap[0].Cursor.Key)) Advance(2);
         Advance(0);
     }
 
@@ -55,35 +54,36 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
 
     private void Advance(int position)
     {
-        _heap[position].Next();
-        if (!_heap[position].IsValid)
-        {
-            _count--;
-            (_heap[position], _ages[position]) = (_heap[_count], _ages[_count]);
-        }
-
-        SiftDown(position);
+        _heap[position].Cursor.Next();
+        if (!_heap[position].Cursor.IsValid) _heap[position] = _heap[--_count];
+        if (position < _count) SiftDown(position);
     }
 
+    /// <summary>It asks each cursor for its key only once, because that takes several virtual calls.</summary>
     private void SiftDown(int parent)
     {
-        while (true)
+        var sinking = _heap[parent];
+        var key = sinking.Cursor.Key;
+        for (int child; (child = (2 * parent) + 1) < _count; parent = child)
         {
-            var least = parent;
-            var left = (2 * parent) + 1;
-            if (left < _count && IsBefore(left, least)) least = left;
-            if (left + 1 < _count && IsBefore(left + 1, least)) least = left + 1;
-            if (least == parent) return;
-            (_heap[parent], _heap[least]) = (_heap[least], _heap[parent]);
-            (_ages[parent], _ages[least]) = (_ages[least], _ages[parent]);
-            parent = least;
+            var childKey = _heap[child].Cursor.Key;
+            if (child + 1 < _count && _heap[child + 1].Cursor.Key is var right && IsBefore(_heap[child + 1], right, _heap[child], childKey))
+            {
+                childKey = right;
+                child++;
+            }
+
+            if (!IsBefore(_heap[child], childKey, sinking, key)) break;
+            _heap[parent] = _heap[child];
         }
+
+        _heap[parent] = sinking;
     }
 
-    private bool IsBefore(int a, int b)
+    private static bool IsBefore(in Source a, ReadOnlySpan<byte> aKey, in Source b, ReadOnlySpan<byte> bKey)
     {
-        var order = _heap[a].Key.SequenceCompareTo(_heap[b].Key);
-        if (order == 0) order = _heap[b].Index.CompareTo(_heap[a].Index);
-        return order < 0 || (order == 0 && _ages[a] < _ages[b]);
+        var order = aKey.SequenceCompareTo(bKey);
+        if (order == 0) order = b.Cursor.Index.CompareTo(a.Cursor.Index);
+        return order < 0 || (order == 0 && a.Age < b.Age);
     }
 }
