@@ -3,6 +3,7 @@ using KvStore.Core.Storage.Compaction;
 using KvStore.Core.Storage.Iteration;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.MemTable;
+using KvStore.Core.Storage.Prefixes;
 
 namespace KvStore.Core.Storage;
 
@@ -44,6 +45,7 @@ public sealed class PartitionStore : IRecordWriter
         _engine = engine;
         Id = record.Id;
         Overlay = new PartitionOverlay(this, _gate);
+        Prefixes = new IndexedPrefixes(() => engine.Prefixes.Consider(this));
         _configuration = record.Configuration!;
         _frozenThrough = record.Applied.Index;
         _newestPerishable = record.Applied.Index.Value;
@@ -91,6 +93,8 @@ public sealed class PartitionStore : IRecordWriter
     internal View View => Volatile.Read(ref _view);
 
     internal DeadRanges DeadRanges { get; }
+
+    internal IndexedPrefixes Prefixes { get; }
 
     /// <summary>An entry with more records is worth a memtable of its own (<see cref="Stage"/>). By default, that is 4,096.</summary>
     internal long MaxUnstagedRecords => _engine.MemTables.FlushAtBytes / (16 << 10);
@@ -177,6 +181,17 @@ public sealed class PartitionStore : IRecordWriter
     /// <param name="nowMs">The scan may leave out tombstones, and records that have expired by this time or by log time (ms since the Unix epoch).</param>
     public PartitionScan OpenScan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long nowMs) =>
         new(this, start, end, includeOverlay, nowMs);
+
+    /// <summary>Whether the <see cref="PrefixIndex"/> proves that a scan would find no live record now. It never waits. Any thread.</summary>
+    /// <param name="prefixHash">See <see cref="Table.KeyPrefixes.DeepestOf"/>.</param>
+    /// <remarks>It reads the states in the same order as <see cref="ReadContext.Begin"/>.</remarks>
+    internal bool Excludes(ulong prefixHash, bool includeOverlay)
+    {
+        var view = View;
+        var overlayThrough = view.Overlays is [var newest, ..] ? newest.Published.Index : LogIndex.Zero;
+        var applied = view.Active.Published.Index;
+        return !(includeOverlay && (view.Detached is not null || overlayThrough > applied)) && Prefixes.Excludes(prefixHash, view.Generation, applied);
+    }
 
     /// <summary>Pins the applied state. Any thread.</summary>
     public ReadView Pin() => new(ReadContext.Begin(this, StorageKey.UserSpace));
@@ -279,7 +294,7 @@ public sealed class PartitionStore : IRecordWriter
         Invariant.Check(_staged.Contains(staged) && table.Published.Index == view.Active.Published.Index && view.Active.LastIndex <= table.Published.Index);
         if (view.Active.Bytes > 0) _displaced++;
         ReplaceActive(table);
-        foreach (var key in staged.LiveKeys) DeadRanges.OnPut(key);
+        foreach (var key in staged.LiveKeys) OnLiveKey(key);
         if (staged.HasPerishable) NotePerishable(table.LastIndex);
         _engine.MemTables.OnGrown(table.Bytes);
 
@@ -417,10 +432,17 @@ public sealed class PartitionStore : IRecordWriter
         Invariant.Check(index > active.Published.Index);
         var before = active.Bytes;
         active.Put(index, key, value, info, space);
-        if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.OnPut(key);
+        if (space == StorageKey.UserSpace && !info.IsTombstone) OnLiveKey(key);
         // Others need no GC horizon.
         if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) NotePerishable(index);
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);
+    }
+
+    /// <summary>Tells all that lets scans skip keys.</summary>
+    private void OnLiveKey(ReadOnlySpan<byte> key)
+    {
+        DeadRanges.OnPut(key);
+        Prefixes.OnPut(key);
     }
 
     private void EnterEntry()

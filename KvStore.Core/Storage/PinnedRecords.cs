@@ -26,6 +26,8 @@ public sealed class PinnedRecords : IDisposable
     /// <summary>The last entry that the records reflect.</summary>
     public AppliedState State { get; }
 
+    internal Generation Generation => _view.Generation;
+
     internal LogIndex GcHorizon => _view.GcHorizon;
 
     /// <summary>See <see cref="RecordInfo.IsGone"/> and <see cref="StorageKey.HasEnded"/>.</summary>

@@ -124,8 +124,18 @@ internal sealed unsafe class ReadContext
     /// A cursor on the first record from <paramref name="start"/> on, which ends before <paramref name="end"/> (empty: with the space). It ends with this
     /// context.
     /// </summary>
-    /// <param name="nowMs">With a time, the cursor skips the <see cref="DeadRanges"/> of user keys. Without one, it shows every record.</param>
+    /// <param name="nowMs">With a time, the cursor may skip dead records of user keys. Without one, it shows every record.</param>
     public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs = null)
+    {
+        var prefix = nowMs is null ? null : KeyPrefixes.DeepestOf(start, end);
+        var isExcluded = prefix is { } hash && _store!.Prefixes.Excludes(hash, _view!.Generation, _state.Index);
+        var cursor = Open(start, end, includeOverlay, nowMs, isExcluded);
+        if (prefix is not null && !isExcluded && !cursor.IsValid) _store!.Prefixes.OnMiss(_view!.Generation);
+        return cursor;
+    }
+
+    /// <param name="isExcluded">Whether the range is known to have no applied live record.</param>
+    private RecordCursor Open(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs, bool isExcluded)
     {
         // Most partitions have no key of a small listing. They must cost no allocation.
         var view = _view!;
@@ -138,7 +148,7 @@ internal sealed unsafe class ReadContext
         end.CopyTo(bound[StorageKey.PrefixBytes..]);
         includeOverlay &= view.Detached is not null || _overlayThrough > _state.Index;
         nowMs = nowMs is { } now ? Math.Max(now, _state.TimeMs) : null;
-        if (nowMs is not null && _store.DeadRanges.Cover(start, end, _state.Index, nowMs.Value)) _applied.Clear();
+        if (isExcluded || (nowMs is not null && _store.DeadRanges.Cover(start, end, _state.Index, nowMs.Value))) _applied.Clear();
         else CollectApplied(first, bound);
         if (_applied.Count == 0 && !includeOverlay) return s_empty;
 
@@ -240,6 +250,7 @@ internal sealed unsafe class ReadContext
     /// <summary>Fills <see cref="_applied"/> with cursors over the memtables and tables that may have keys between two storage keys.</summary>
     private void CollectApplied(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end)
     {
+        NoteTableRead();
         Span<ulong> prefixes = stackalloc ulong[KeyPrefixes.MaxDepth];
         prefixes = prefixes[..KeyPrefixes.SharedBy(first, end, prefixes)];
         while (true)
@@ -292,10 +303,16 @@ internal sealed unsafe class ReadContext
             return Lookup.Absent;
         }
 
+        NoteTableRead();
         key.CopyTo(_storageKey.AsSpan(StorageKey.PrefixBytes));
         var storageKey = _storageKey.AsSpan(0, StorageKey.PrefixBytes + key.Length);
         var lookup = view.Tables.Find(storageKey, access, maxValueBytes, out var index, out info, out value, out _unreadBytes, out _held);
         return lookup is Lookup.Found or Lookup.ValueTooLarge && IsGone(info, index) ? Lookup.Absent : lookup;
+    }
+
+    private void NoteTableRead()
+    {
+        if (_space == StorageKey.UserSpace) _store!.Engine.Burst.OnRead();
     }
 
     private bool IsGone(in RecordInfo info, LogIndex index) => info.IsGone(index, _view!.GcHorizon, _state.TimeMs);

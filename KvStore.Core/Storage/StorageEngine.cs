@@ -3,6 +3,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Compaction;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.MemTable;
+using KvStore.Core.Storage.Prefixes;
 using KvStore.Core.Storage.Table;
 
 namespace KvStore.Core.Storage;
@@ -41,6 +42,8 @@ public sealed class StorageEngine : IDisposable
         Chunks = new ChunkPool(options.MemTableBytes, options.PoisonFreedMemory);
         MemTables = new MemTableBudget(options.MemTableBytes, () => _flush?.Request(null));
         WriteController = new WriteController(clock, options);
+        Burst = new WriteBurst(scheduler, options.Level0BurstTables, WakeCompactions);
+        Prefixes = new PrefixIndex(options.BlockCacheBytes / 16, WakeCompactions);
         _cache = new BlockCache(options.BlockCacheBytes, options.PoisonFreedMemory);
         fs.CreateDirectory(directory);
         var ballast = new Ballast(fs, Path.Combine(directory, BallastName), options.BallastBytes);
@@ -52,7 +55,7 @@ public sealed class StorageEngine : IDisposable
         _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceChecked, Fail);
         _flush = new FlushWorker(this, _tree, scheduler, options.StepBytes);
         _corrupt = new CorruptTables(_tree, scheduler, Find, WakeCompactions);
-        var picker = new CompactionPicker(options, CountBetween);
+        var picker = new CompactionPicker(options, CountBetween, Burst);
         var limiter = new RateLimiter(clock, options.CompactionBytesPerSecond);
         _compactions = [.. Enumerable.Range(0, options.CompactionLanes)
             .Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
@@ -79,7 +82,7 @@ public sealed class StorageEngine : IDisposable
         get
         {
             if (_space.IsShort) return WritePressure.DiskFull;
-            return WriteController.Pressure(MemTables.Bytes, _tree.Level0Tables);
+            return WriteController.Pressure(MemTables.Bytes, Level0Backlog);
         }
     }
 
@@ -87,7 +90,7 @@ public sealed class StorageEngine : IDisposable
     /// Whether memory or level 0 has reached its bound, so that nothing more should be brought here to be applied. This does not depend on free
     /// space.
     /// </summary>
-    public bool IsFull => WriteController.Pressure(MemTables.Bytes, _tree.Level0Tables) == WritePressure.Stall;
+    public bool IsFull => WriteController.Pressure(MemTables.Bytes, Level0Backlog) == WritePressure.Stall;
 
     /// <summary>While space is short, whether there is still enough for deletions, which free space in the end.</summary>
     public bool TakesDeletions => !IsFull && _space.Bytes > _options.ReservedSpaceBytes / 4;
@@ -107,6 +110,10 @@ public sealed class StorageEngine : IDisposable
 
     internal WriteController WriteController { get; }
 
+    internal WriteBurst Burst { get; }
+
+    internal PrefixIndex Prefixes { get; }
+
     internal StorageCounters Counters { get; } = new();
 
     internal bool HasFailed => Volatile.Read(ref _failure) is not null;
@@ -124,11 +131,14 @@ public sealed class StorageEngine : IDisposable
     internal bool DeletionsNeedSpace => _space.Ask() < _options.ReservedSpaceBytes / 3;
 
     /// <summary>Whether writes are being held up, so that compaction need not spare the disk.</summary>
-    internal bool IsBehind => _tree.Level0Tables >= 2 * _options.Level0CompactionTables;
+    internal bool IsBehind => Level0Backlog >= 2 * _options.Level0CompactionTables;
+
+    /// <summary>The tables of level 0 that wait because compaction is too slow.</summary>
+    private int Level0Backlog => Math.Max(0, _tree.Level0Tables - Burst.Tables);
 
     /// <summary>Announces a write once. False if the caller should refuse it, because too many already wait. Any thread.</summary>
     /// <param name="pauseNs">For how many nanoseconds the write should wait, at most a second. Writes then come at the speed of flush and compaction.</param>
-    public bool TryPaceWrite(long bytes, out long pauseNs) => WriteController.TryPace(bytes, MemTables.Bytes, _tree.Level0Tables, out pauseNs);
+    public bool TryPaceWrite(long bytes, out long pauseNs) => WriteController.TryPace(bytes, MemTables.Bytes, Level0Backlog, out pauseNs);
 
     /// <summary>Opens a data directory, creating it if it is new.</summary>
     /// <exception cref="DiskException">It cannot be read or written.</exception>
@@ -236,7 +246,7 @@ public sealed class StorageEngine : IDisposable
     }
 
     /// <summary>Announces a write from another node, which cannot wait. Local writes wait for it instead. Any thread.</summary>
-    public void ChargeWrite(long bytes) => WriteController.Charge(bytes, MemTables.Bytes, _tree.Level0Tables);
+    public void ChargeWrite(long bytes) => WriteController.Charge(bytes, MemTables.Bytes, Level0Backlog);
 
     /// <summary>Tells that the log has grown. See <see cref="StorageOptions.LoggedBytesPerFlush"/>. Any thread.</summary>
     public void NoteLogged(long bytes) => _flush.NoteLogged(bytes, Math.Max(_options.LoggedBytesPerFlush, 4 * _options.MemTableBytes));
@@ -281,6 +291,7 @@ public sealed class StorageEngine : IDisposable
         _isOpen = false;
         _space.Dispose();
         foreach (var worker in _compactions) worker.Close();
+        Prefixes.Dispose();
         _flush.Close();
         foreach (var store in Partitions) store.Close();
         _tree.Dispose();
@@ -348,9 +359,18 @@ public sealed class StorageEngine : IDisposable
         OnTablesChanged();
     }
 
+    /// <param name="bytes">The size of the flushed memtables.</param>
+    internal void OnFlushEnded(long bytes)
+    {
+        WriteController.OnFlushEnded(bytes);
+        if (bytes >= _options.MemTableBytes / 2) Burst.OnFlushed(_tree.Level0Tables, HasCapacityFor(3 * _options.Level0BurstTables * bytes));
+        OnTablesChanged();
+    }
+
     internal void OnTablesChanged()
     {
-        WriteController.OnLevel0(_tree.Level0Tables);
+        Burst.OnLevel0(_tree.Level0Tables);
+        WriteController.OnLevel0(Level0Backlog);
         WakeCompactions();
     }
 

@@ -43,6 +43,9 @@ public sealed record StorageOptions
     /// <summary>Space that is reserved in advance, and given up if the disk becomes full nevertheless. 0 for none.</summary>
     public long BallastBytes { get; init; } = 64L << 20;
 
+    /// <summary>Level 0 may collect this many tables in a <see cref="Compaction.WriteBurst"/>.</summary>
+    internal int Level0BurstTables { get; init; } = 32;
+
     /// <summary>A flush or a compaction handles about this much before it yields its thread.</summary>
     internal long StepBytes { get; init; } = 1L << 20;
 

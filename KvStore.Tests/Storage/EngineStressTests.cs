@@ -45,6 +45,33 @@ public sealed class EngineStressTests
             return [rounds.WriteEntry, () => rounds.CheckGet(gets), () => rounds.CheckScan(scans)];
         });
 
+    /// <summary>The directories fill the column of the prefix index again and again, so it is built while entries are applied.</summary>
+    [Test]
+    public void Listings_find_a_key_of_each_new_directory() => Run(SimEngine.SmallOptions, engine =>
+    {
+        var store = engine.CreatePartition(new PartitionId(1), "c"u8);
+        var written = 0;
+        return [Write, List, List];
+
+        void Write()
+        {
+            for (var wait = new SpinWait(); engine.Pressure == WritePressure.Stall;) wait.SpinOnce();
+            var index = store.Applied.Index.Value + 1;
+            if (written % 2 == 0) store.SetGcHorizon(store.Applied.Index);
+            store.Delete(new LogIndex(index), Records.Key($"{written - 100}/key"), Records.Info(index));
+            store.Put(index, $"{written + 1}/key", "v");
+            Interlocked.Increment(ref written);
+        }
+
+        void List()
+        {
+            var newest = Volatile.Read(ref written);
+            var isFound = !PrefixIndexTests.Excludes(store, $"{newest}/") && PrefixIndexTests.List(store, $"{newest}/").Count == 1;
+            if (newest > 0 && Volatile.Read(ref written) < newest + 100) isFound.ShouldBeTrue($"directory {newest}");
+            PrefixIndexTests.List(store, $"none-{newest}/").ShouldBeEmpty();
+        }
+    });
+
     /// <summary>Repeats each of the actions on a thread of its own until enough has happened.</summary>
     private void Run(StorageOptions options, Func<StorageEngine, Action[]> actions)
     {

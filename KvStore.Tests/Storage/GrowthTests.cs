@@ -83,7 +83,9 @@ internal sealed class GrowthTests
             sim.Scheduler.RunUntilIdle();
         }
 
+        // The pause ends the write burst.
         sim.Engine.FlushAll();
+        sim.Scheduler.Advance(4_000_000_000);
         sim.Scheduler.RunUntilIdle();
         return sim;
     }

@@ -75,6 +75,12 @@ internal sealed class KeyPrefixTests
         var all = sim.Engine.Partitions.SelectMany(store => KeysOf(store, "", "")).Where(key => key.StartsWith("tables/", StringComparison.Ordinal)).ToList();
         all.Count.ShouldBeGreaterThan(5);
         sim.Engine.Partitions.SelectMany(store => KeysOf(store, "tables/", "tables0")).ShouldBe(all);
+
+        foreach (var store in sim.Engine.Partitions)
+            for (var n = 0; n < 1_200; n++) KeysOf(store, $"none{n}/", $"none{n}0");
+        sim.Scheduler.RunUntilIdle();
+        sim.Engine.Partitions.ShouldAllBe(store => PrefixIndexTests.Excludes(store, "none/"));
+        sim.Engine.Partitions.SelectMany(store => KeysOf(store, "tables/", "tables0")).ShouldBe(all, "with the prefix index");
     }
 
     private static List<string> KeysOf(PartitionStore store, string start, string end)

@@ -25,6 +25,7 @@ internal sealed class SimEngine : IDisposable
         BaseLevelBytes = 24 << 10,
         BlockCacheBytes = 256 << 10,
         Level0CompactionTables = 2,
+        Level0BurstTables = 0,
         CompactionLanes = 2,
         CompactionBytesPerSecond = 0,
         ReservedSpaceBytes = 0,

@@ -7,12 +7,15 @@ namespace KvStore.Core.Storage.Compaction;
 /// a running job may write.
 /// </summary>
 /// <param name="countBetween">Says how many partitions the node has between two ids.</param>
-internal sealed class CompactionPicker(StorageOptions options, Func<ushort, ushort, int> countBetween)
+internal sealed class CompactionPicker(StorageOptions options, Func<ushort, ushort, int> countBetween, WriteBurst burst)
 {
     private const int LastLevel = TableVersion.LevelCount - 1;
 
     /// <summary>If a greater part of a table is dead or gone, the table is rewritten only to free space.</summary>
     private const double LargestDeadShare = 0.25;
+
+    /// <summary>The tables of a burst would overflow the usual base level at once, so they skip it for a larger one.</summary>
+    private const int BurstBaseFactor = 4;
 
     /// <summary>The most urgent merge, or null if there is nothing to do.</summary>
     /// <param name="running">The plans of running jobs.</param>
@@ -20,14 +23,17 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     public CompactionPlan? Pick(TableVersion version, IReadOnlyCollection<CompactionPlan> running, long maxBytes)
     {
         if (PlanMove(version, running) is { } move) return move;
-        var targets = new LevelTargets(version, options.BaseLevelBytes);
+
+        // After a lack of space, the tables of a burst are merged a few at a time.
+        var collected = maxBytes == long.MaxValue && burst.Tables > options.Level0CompactionTables ? burst.Tables : 0;
+        var targets = new LevelTargets(version, options.BaseLevelBytes * (collected > 0 ? BurstBaseFactor : 1));
         var byScore = Enumerable.Range(0, TableVersion.LevelCount - 1)
             .Select(level => (Level: level, Score: Score(version, level, targets)))
             .Where(entry => entry.Score >= 1)
             .OrderByDescending(entry => entry.Score).ThenBy(entry => entry.Level);
         foreach (var (level, _) in byScore)
         {
-            var plan = level == 0 ? PlanLevel0(version, running, targets.BaseLevel) : PlanLevel(version, running, level);
+            var plan = level == 0 ? PlanLevel0(version, running, targets.BaseLevel, collected) : PlanLevel(version, running, level);
             if (plan is not null && (plan.IsMove || plan.InputBytes <= maxBytes)) return plan;
         }
 
@@ -83,7 +89,8 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
 
     private double Score(TableVersion version, int level, LevelTargets targets)
     {
-        if (level == 0) return version.Level(0).Any(IsToBeRewritten) ? double.MaxValue : (double)version.Level(0).Length / options.Level0CompactionTables;
+        if (level == 0 && version.Level(0).Any(IsToBeRewritten)) return double.MaxValue;
+        if (level == 0) return burst.DefersMerge ? 0 : (double)version.Level(0).Length / options.Level0CompactionTables;
         long bytes = 0;
         foreach (var table in version.Level(level))
             if (!table.IsBusy) bytes += table.Info.Bytes;
@@ -96,7 +103,8 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     /// the level below, so that this data is not rewritten again and again for little. More would empty level 0 at an uneven pace. The result skips
     /// levels that should be empty, unless one of them still has data.
     /// </summary>
-    private CompactionPlan? PlanLevel0(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int baseLevel)
+    /// <param name="collected">The tables of a <see cref="WriteBurst"/>, which are all merged at once.</param>
+    private CompactionPlan? PlanLevel0(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int baseLevel, int collected = 0)
     {
         var target = 1;
         while (target < baseLevel && version.Level(target).Length == 0) target++;
@@ -104,7 +112,8 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
         var all = version.Level(0);
         if (all[^1].IsQuarantined) return PlanAway(version, running, all[^1]);
         var first = all.Length;
-        for (long bytes = 0; first > 0 && (all.Length - first < options.Level0CompactionTables || bytes < below); first--) bytes += all[first - 1].Info.Bytes;
+        var least = Math.Max(options.Level0CompactionTables, collected);
+        for (long bytes = 0; first > 0 && (all.Length - first < least || bytes < below); first--) bytes += all[first - 1].Info.Bytes;
 
         // This stops before a corrupt table, which is then the oldest one.
         var upper = all[Math.Max(first, Array.FindLastIndex(all, table => table.IsQuarantined) + 1)..];

@@ -78,7 +78,7 @@ internal sealed class CompactionWorker : IWorkItem
     {
         lock (_lock) _isPosted = false;
         if (_isClosed || _engine.HasFailed) return;
-        var hasRead = _shares.ReadNext();
+        var hasRead = _shares.ReadNext() || _engine.Prefixes.Step(_stepBytes);
         if (!Advance(out var pauseNs) && !hasRead) return;
         if (pauseNs == 0) Wake();
         else Pause(pauseNs);

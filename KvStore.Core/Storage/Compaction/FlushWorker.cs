@@ -199,8 +199,7 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
             engine.OnFlushed(flushed);
         }
 
-        engine.WriteController.OnFlushEnded(BytesOf(job.Parts));
-        engine.OnTablesChanged();
+        engine.OnFlushEnded(BytesOf(job.Parts));
     }
 
     private static long BytesOf(IReadOnlyList<FrozenPart> parts) => parts.Sum(part => part.Bytes);

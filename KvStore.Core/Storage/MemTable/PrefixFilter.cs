@@ -22,12 +22,8 @@ internal sealed unsafe class PrefixFilter
     /// <summary>Returns false only if no key up to <paramref name="last"/> is in a range, whose end is exclusive.</summary>
     public bool MayHaveKeyIn(MemKey* last, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
     {
-        var shared = start[..KeyPrefixes.SharedBytes(start, end)];
-        var length = 0;
-        for (var depth = 0; depth < KeyPrefixes.MaxDepth && KeyPrefixes.TryExtend(shared, ref length);) depth++;
-        if (length == 0) return true;
+        if (KeyPrefixes.DeepestOf(start, end) is not { } hash) return true;
         if (last != null && Volatile.Read(ref _covered) < last->Number) Extend(last);
-        var hash = StableHash.Of(shared[..length]);
         return (~WordOf(Volatile.Read(ref _words), hash) & BitsOf(hash)) == 0;
     }
 

@@ -41,8 +41,17 @@ internal sealed class KeyPrefixes
         return depth;
     }
 
+    /// <summary>Hashes the deepest prefix that all user keys from <paramref name="start"/> to before <paramref name="end"/> share, if any.</summary>
+    public static ulong? DeepestOf(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        var shared = start[..SharedBytes(start, end)];
+        var length = 0;
+        for (var depth = 0; depth < MaxDepth && TryExtend(shared, ref length);) depth++;
+        return length == 0 ? null : StableHash.Of(shared[..length]);
+    }
+
     /// <summary>Returns how many bytes all keys from <paramref name="first"/> to before <paramref name="end"/> share.</summary>
-    public static int SharedBytes(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end)
+    private static int SharedBytes(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end)
     {
         var shared = first.CommonPrefixLength(end);
         var endsWithNextByte = shared == end.Length - 1 && shared < first.Length && first[shared] + 1 == end[shared];

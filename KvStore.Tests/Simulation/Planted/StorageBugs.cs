@@ -77,6 +77,13 @@ internal static class StorageBugs
         {
             Story = "Concurrent_listings_find_each_new_directory",
         },
+        new("index-empty-after-restart", "the prefix index covers a partition only after it has read its tables",
+            new PlantedEdit(
+                "KvStore.Core/Storage/Prefixes/PrefixIndex.cs", "column.Add(records.Key);",
+                "column.Add(records.Cursor.Index > store.Durable.Index ? records.Key : []);"))
+        {
+            Story = "After_a_restart_it_excludes_nothing_until_it_has_read_the_tables",
+        },
         new("move-past-older-table", "a table moves only below tables with which it shares no key",
             new PlantedEdit(
                 "KvStore.Core/Storage/Compaction/CompactionPicker.cs", "level0[(at + 1)..]", "level0[..0]"))

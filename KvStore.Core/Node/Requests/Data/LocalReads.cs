@@ -58,6 +58,10 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return replicaMap.StillHeld(held, held.Store.OpenScan(start, end, showsOverlay, context.Clock.WallMs));
     }
 
+    /// <summary>See <see cref="PartitionStore.Excludes"/>. False if the replica cannot be read, so that the scan reports why.</summary>
+    public bool Excludes(PartitionId partition, ulong prefixHash, bool showsOverlay) =>
+        replicaMap.Find(partition) is { HasData: true, Status.Halt: null } held && held.Store.Excludes(prefixHash, showsOverlay);
+
     /// <summary>Pins the system records. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
     public ReadView PinSystem(PartitionId partition)
     {
@@ -99,8 +103,11 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     public (long? BoundMs, bool Detached, bool IsPrimary) Origin(PartitionId partition, long baseNs)
     {
         var leads = Status(partition)?.Role == RaftRole.Leader;
-        return (Staleness.BoundMs(baseNs, context.Clock.BootTimeNs), !leads && heartbeats.LeaderHint(partition).IsNone, leads);
+        return (Staleness.BoundMs(baseNs, context.Clock.BootTimeNs), !leads && LacksLeader(partition), leads);
     }
+
+    /// <summary>Whether no leader is reachable from here.</summary>
+    public bool LacksLeader(PartitionId partition) => Status(partition)?.Role != RaftRole.Leader && heartbeats.LeaderHint(partition).IsNone;
 
     /// <summary>Read this before the view is pinned. Otherwise the bound could be newer than the returned state.</summary>
     public long BaseNs(PartitionId partition) => Status(partition)?.BaseNs() ?? 0;

@@ -2,6 +2,7 @@ using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -24,8 +25,16 @@ internal sealed class ScanShare : IBarrierCompletion
     private readonly RequestContext _context;
     private readonly ScanRequest _scan;
     private readonly PartitionSet _partitions;
+
+    /// <summary>The partitions that may have keys of the scan.</summary>
+    private readonly List<PartitionId> _candidates = [];
     private int _left;
     private int _failed;
+    private ushort _served;
+
+    /// <summary>See <see cref="Staleness.BaseNs"/>.</summary>
+    private long _oldestBaseNs = long.MaxValue;
+    private bool _isDetached;
 
     /// <summary>Where a page ends.</summary>
     /// <param name="More">There may be more records.</param>
@@ -41,20 +50,27 @@ internal sealed class ScanShare : IBarrierCompletion
         _partitions = partitions;
     }
 
+    private bool ShowsOverlay => _scan.Consistency != ReadConsistency.Quorum;
+
     public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, PartitionSet partitions)
     {
         var share = new ScanShare(coordinator, context, scan, partitions);
+        var waiting = new List<PartitionId>();
         foreach (var partition in partitions.Members())
         {
-            if (coordinator.Reads.Holds(partition)) continue;
-            share.Fail(KvError.NotLeader, $"this node does not hold partition {partition}");
-            return;
+            if (coordinator.Reads.CanAnswer(scan.Consistency, partition, default)) continue;
+            if (!coordinator.Reads.Holds(partition))
+            {
+                share.Fail(KvError.NotLeader, $"this node does not hold partition {partition}");
+                return;
+            }
+
+            waiting.Add(partition);
         }
 
-        var waiting = partitions.Members().Where(partition => !coordinator.Reads.CanAnswer(scan.Consistency, partition, default)).ToList();
         if (waiting.Count == 0)
         {
-            share.RunElsewhere();
+            share.Probe();
             return;
         }
 
@@ -71,16 +87,42 @@ internal sealed class ScanShare : IBarrierCompletion
     {
         if (verdict != BarrierVerdict.Ready) Interlocked.CompareExchange(ref _failed, verdict == BarrierVerdict.NotPrimary ? 1 : 2, 0);
         if (Interlocked.Decrement(ref _left) > 0) return;
-        if (_failed == 0) RunElsewhere();
+        if (_failed == 0) Probe();
         else if (_failed == 1) Fail(KvError.NotLeader, "a partition's primary changed during the scan");
         else Fail(KvError.DeadlineExceeded, "a partition's primary was not confirmed in time");
     }
 
-    /// <summary>Runs the scan on a worker, because it may read much, and this thread serves connections and shards.</summary>
-    private void RunElsewhere()
+    /// <summary>
+    /// Asks the prefix index, and answers at once if no partition has the prefix. Otherwise a worker runs the scan, because it may read
+    /// much, and this thread serves connections and shards.
+    /// </summary>
+    private void Probe()
     {
-        if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs))
+        var prefix = KeyPrefixes.DeepestOf(_scan.Start.Span, _scan.End.Span);
+        foreach (var partition in _partitions.Members())
+        {
+            if (prefix is { } hash && TryExclude(partition, hash)) continue;
+            _candidates.Add(partition);
+        }
+
+        if (_candidates.Count == 0) Run();
+        else if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs))
             Fail(KvError.Overloaded, "too many scans wait on this node");
+    }
+
+    private bool TryExclude(PartitionId partition, ulong prefixHash)
+    {
+        var baseNs = _coordinator.Reads.BaseNs(partition);
+        if (!_coordinator.Reads.Excludes(partition, prefixHash, ShowsOverlay)) return false;
+        NoteServed(partition, baseNs);
+        return true;
+    }
+
+    private void NoteServed(PartitionId partition, long baseNs)
+    {
+        _served++;
+        _oldestBaseNs = Math.Min(_oldestBaseNs, baseNs);
+        _isDetached |= _coordinator.Reads.LacksLeader(partition);
     }
 
     private void Run()
@@ -101,10 +143,8 @@ internal sealed class ScanShare : IBarrierCompletion
 
     private void ReplyWithRecords()
     {
-        var showsOverlay = _scan.Consistency != ReadConsistency.Quorum;
         using var merge = new ScanMerge();
-        var served = new List<(PartitionId Partition, long BaseNs)>();
-        foreach (var partition in _partitions.Members())
+        foreach (var partition in _candidates)
         {
             // To open the first scan after many writes takes long, because it sorts their keys.
             if (_coordinator.ThisNode.NowNs >= _context.DeadlineNs)
@@ -114,14 +154,14 @@ internal sealed class ScanShare : IBarrierCompletion
                 return;
             }
 
-            served.Add((partition, _coordinator.Reads.BaseNs(partition)));
-            merge.Add(_coordinator.Reads.OpenScan(partition, _scan.Start.Span, _scan.End.Span, showsOverlay));
+            NoteServed(partition, _coordinator.Reads.BaseNs(partition));
+            merge.Add(_coordinator.Reads.OpenScan(partition, _scan.Start.Span, _scan.End.Span, ShowsOverlay));
         }
 
         using var rental = SpareBuffers.Rent(out var buffer);
         var writer = new WireWriter(buffer);
         var end = AppendRecords(ref writer, merge);
-        ScanReply.End(ref writer, Summary(end, served));
+        ScanReply.End(ref writer, Summary(end));
         writer.Complete();
         if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
         else _context.Reply(FrameType.ScanReply, buffer.Written);
@@ -152,17 +192,8 @@ internal sealed class ScanShare : IBarrierCompletion
         return new PageEnd(More: false, []);
     }
 
-    private ScanPage Summary(in PageEnd end, List<(PartitionId Partition, long BaseNs)> served)
+    private ScanPage Summary(in PageEnd end)
     {
-        long? oldest = 0;
-        var detached = false;
-        foreach (var (partition, baseNs) in served)
-        {
-            var origin = _coordinator.Reads.Origin(partition, baseNs);
-            oldest = oldest is null || origin.BoundMs is null ? null : Math.Max(oldest.Value, origin.BoundMs.Value);
-            detached |= origin.Detached;
-        }
-
         var quorum = _scan.Consistency == ReadConsistency.Quorum;
         return new ScanPage
         {
@@ -171,9 +202,9 @@ internal sealed class ScanShare : IBarrierCompletion
             Cursor = end.Cursor,
             IsTooLarge = end.IsTooLarge,
             Achieved = _scan.Consistency,
-            Detached = detached && !quorum,
-            StalenessMs = quorum ? 0 : (ulong?)oldest,
-            Served = [new ScanServer(_coordinator.ThisNode.Self.Value, (ushort)served.Count)],
+            Detached = _isDetached && !quorum,
+            StalenessMs = quorum ? 0 : (ulong?)Staleness.BoundMs(_oldestBaseNs, _coordinator.ThisNode.Clock.BootTimeNs),
+            Served = [new ScanServer(_coordinator.ThisNode.Self.Value, _served)],
         };
     }
 

@@ -19,14 +19,13 @@ internal sealed class PartitionSet(int partitionCount)
     {
         if (bits.Length != partitionCount / 8) throw new WireException(WireError.Malformed, "a share of a scan without its partitions");
         var set = new PartitionSet(partitionCount);
-        for (var i = 0; i < partitionCount; i++)
-            if ((bits[i / 8] & (1 << (i % 8))) != 0) set.Add(new PartitionId((ushort)i));
+        bits.CopyTo(set._bits);
         return set;
     }
 
     public IEnumerable<PartitionId> Members()
     {
-        for (var i = 0; i < _bits.Length * 8; i++)
-            if (Contains(new PartitionId((ushort)i))) yield return new PartitionId((ushort)i);
+        for (var at = 0; at < _bits.Length; at++)
+            for (int left = _bits[at]; left != 0; left &= left - 1) yield return new PartitionId((ushort)((8 * at) + int.TrailingZeroCount(left)));
     }
 }
