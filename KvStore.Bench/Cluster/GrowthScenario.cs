@@ -40,7 +40,7 @@ internal sealed class GrowthScenario(KvdCluster cluster, KeySpace keys)
     {
         double before = cluster.CpuSeconds;
         await BulkImport.RunAsync(cluster, keys, cancellation);
-        await cluster.RestAsync(cancellation);
+        await cluster.RestAfterLoadAsync(cancellation);
         double import = cluster.CpuSeconds - before;
         double compaction = cluster.Processes.Sum(static process => process.CpuSecondsOf("compaction"));
         double amplification = await WriteAmplificationAsync(cluster, cancellation);

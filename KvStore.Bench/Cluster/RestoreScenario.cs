@@ -18,7 +18,7 @@ internal static class RestoreScenario
         CommandRun run = await CommandRun.RunAsync(program, arguments, cancellation);
         if (run.ExitCode != 0)
             throw new LoadFailedException($"kvctl snapshot restore ended with {run.ExitCode}: {run.Errors}");
-        await cluster.RestAsync(cancellation);
+        await cluster.RestAfterLoadAsync(cancellation);
         return new RestoreFigures(
             run.Elapsed.TotalSeconds / (new FileInfo(file).Length / 1e9),
             1e6 * (cluster.CpuSeconds - before) / records,

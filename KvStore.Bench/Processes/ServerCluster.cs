@@ -87,6 +87,13 @@ internal abstract class ServerCluster : IAsyncDisposable
             await Task.Delay(TimeSpan.FromSeconds(1), cancellation);
     }
 
+    /// <summary>The same after a bulk load, whose last merge kvd begins up to 3 s later.</summary>
+    public async Task RestAfterLoadAsync(CancellationToken cancellation)
+    {
+        for (int second = 0; second < 4; second++)
+            await RestAsync(cancellation);
+    }
+
     /// <summary>The syncs of all servers' logs since their start. NaN if the store does not count them.</summary>
     public virtual Task<double> CountSyncsAsync(CancellationToken cancellation) => Task.FromResult(double.NaN);
 

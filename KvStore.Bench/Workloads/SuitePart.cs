@@ -34,6 +34,8 @@ internal sealed partial class SuitePart(string name, Func<int, Suite> suiteOf, C
             await WorkloadClients.RunOnceAsync(cluster, suite.Workloads[0] with { Operation = suite.Fill }, cancellation);
         }
 
+        if (!quick)
+            await Task.WhenAll(clusters.Select(cluster => cluster.RestAfterLoadAsync(cancellation)));
         var rows = new List<ReportRow>();
         foreach (Workload workload in suite.Workloads)
         {

@@ -53,7 +53,7 @@ internal static class PerformancePage
             SizesRow("get"))
             + $"\nA strong put on nine nodes costs {TeamCost} the CPU of one on three separate clusters.\n",
         "growth" => Table(
-            ["records", "500,000", "5,000,000"],
+            ["records", "1,000,000", "10,000,000"],
             GrowthRow("all nodes killed, until healthy", "s"),
             GrowthRow("CPU of scan --limit 100", "ms"),
             GrowthRow("CPU of a snapshot, per record", "µs"),
@@ -143,8 +143,8 @@ internal static class PerformancePage
     private static string[] GrowthRow(string what, string unit) =>
     [
         what,
-        Cell(Growth.Figure($"{what}, 500,000 records"), unit),
-        Cell(Growth.Figure($"{what}, 5,000,000 records"), unit),
+        Cell(Growth.Figure($"{what}, 1,000,000 records"), unit),
+        Cell(Growth.Figure($"{what}, 10,000,000 records"), unit),
     ];
 
     private static string[] HttpRow(string request) =>
