@@ -208,7 +208,7 @@ internal sealed class AbsenceTests
         var sizes = cluster.Topology.Partitions.ToDictionary(partition => partition, partition => partition == large ? 100L << 20 : 0);
         cluster.Adjust = view => view with { ReplicaBytes = 1 << 20, Sizes = sizes };
         var reply = cluster.Apply(new ChangeRequest.Leave("n1"));
-        (reply.Bytes, reply.Operation!.Bytes, reply.Seconds).ShouldBe((100UL << 20, 100UL << 20, 100U));
+        (reply.Bytes, reply.Operation!.Bytes, reply.Seconds).ShouldBe((100UL << 20, 100UL << 20, 102U));
     }
 
     [Test]

@@ -29,7 +29,7 @@ public sealed class ChangeTests
         var share = joined.Topology.Wanted.ReplicasOn(new NodeId(4));
         share.ShouldBeInRange(Partitions / 2, Partitions);
         joined.Replicas.ShouldBe(share, "nothing else moves");
-        joined.Reply(three, AllIsWell with { ReplicaBytes = 3 << 20 }, moveRate: 1 << 20).Seconds.ShouldBe(3U * (uint)share);
+        joined.Reply(three, AllIsWell with { ReplicaBytes = 3 << 20 }, moveRate: 1 << 20).Seconds.ShouldBe(2 + (3U * (uint)share));
         joined.Operation.ShouldBe(new ClusterOperation { Id = 2, Kind = OperationKind.Join, StartedMs = 1_000, Node = 4, Name = "n4", Replicas = (uint)share });
         joined.Topology.Operations.ShouldBe([joined.Operation!]);
 

@@ -14,7 +14,7 @@ internal sealed class PrefixColumn
     /// <summary>How many more bits may be set. With a quarter of them, one probe in sixteen is a false positive.</summary>
     private int _room;
 
-    /// <summary>Clears the bits. The column that had them before must be full, so that nobody trusts it.</summary>
+    /// <summary>Clears the bits. The column that had them before must be full, so that no reader trusts it.</summary>
     public PrefixColumn(ulong[] words, int number)
     {
         (_words, _bit, _room) = (words, 1UL << number, words.Length / 4);

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Compaction;
 
-/// <summary>Level 0 collects more tables only while nobody reads, flushes follow each other, and the disk has space.</summary>
+/// <summary>Level 0 collects more tables only while no client reads, flushes follow each other, and the disk has space.</summary>
 internal sealed class WriteBurstTests
 {
     private const int BurstTables = 16;
