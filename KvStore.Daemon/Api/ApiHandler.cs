@@ -48,7 +48,8 @@ internal sealed class ApiHandler(
         await connection.YieldAsync();
     }
 
-    private static bool IsWrite(HttpExchange exchange) => exchange.Method is "PUT" or "POST" or "DELETE";
+    private static bool IsWrite(HttpExchange exchange) =>
+        exchange.Method is "PUT" or "POST" or "DELETE" && !exchange.Path.SequenceEqual(GetManyRoute.Route.Path);
 
     private async ValueTask<HttpResponse> AnswerAsync(HttpExchange exchange, ApiConnection connection)
     {

@@ -33,6 +33,10 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
 
+    /// <summary>Each result has its own error.</summary>
+    public Task<ReadResult[]> GetManyAsync(IEnumerable<byte[]> keys, ReadConsistency consistency) =>
+        Send(new MultiGet([.. keys.Select(key => new GetKey(key, default))], consistency), FrameType.GetReply, GetReply.Decode);
+
     /// <summary>Reads a record without its value, if the cluster can. <see cref="ReadResult.OmittedBytes"/> tells whether the value is missing.</summary>
     public async ValueTask<ReadResult> GetSizeAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency)
     {

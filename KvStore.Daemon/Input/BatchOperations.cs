@@ -41,7 +41,7 @@ internal static class BatchOperations
         WriteKind? kind = null;
         byte[]? key = null;
         JsonProperty? value = null;
-        var (ttlMs, returnsPrevious) = (0L, false);
+        var (ttlMs, lease, returnsPrevious) = (0L, 0UL, false);
         (long? Min, long? Max) bounds = default;
         var conditions = new List<(string Field, WriteCondition Condition)>();
         foreach (var field in operation.EnumerateObject())
@@ -67,6 +67,9 @@ internal static class BatchOperations
                     if (!DurationText.TryParse(JsonFields.Text(field), out ttlMs) || ttlMs == 0)
                         throw new FormatException("\"ttl\" must be a duration such as \"30s\" or \"7d\"");
                     break;
+                case "lease":
+                    lease = LeaseIds.Parse(JsonFields.Text(field)) ?? throw new FormatException($"\"lease\" must be {LeaseIds.Expected}");
+                    break;
                 case "if_absent" or "if_present" or "if_version":
                     if (ConditionOf(field) is { Kind: not ConditionKind.None } condition) conditions.Add((field.Name, condition));
                     break;
@@ -74,12 +77,14 @@ internal static class BatchOperations
                     returnsPrevious = Flag(field);
                     break;
                 default:
-                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, if_absent, if_present, if_version, print_old");
+                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, lease, if_absent, if_present, if_version, print_old");
             }
         }
 
         if (conditions is [var first, var second, ..]) throw new FormatException($"\"{first.Field}\" and \"{second.Field}\" cannot be used together");
-        return Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition) with { ReturnsPrevious = returnsPrevious };
+        if (lease != 0 && (kind != WriteKind.Put || ttlMs != 0)) throw new FormatException("only a put without \"ttl\" has a \"lease\"");
+        var parsed = Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition);
+        return parsed with { Lease = lease, ReturnsPrevious = returnsPrevious };
     }
 
     private static WriteOperation Checked(

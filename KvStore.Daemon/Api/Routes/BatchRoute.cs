@@ -48,7 +48,8 @@ internal static class BatchRoute
         catch (KvException failure) when (failure.Operation < operations.Length)
         {
             request.Subject = operations[failure.Operation.Value].Key.ToArray();
-            throw;
+            if (failure.Code != KvError.LeaseGone) throw;
+            throw await request.Node.MisplacedLeases.ExplainAsync(request, operations[failure.Operation.Value].Lease) ?? failure;
         }
 
         await request.LeaveLoopForAsync(operations.Sum(operation => LineBytes + operation.Key.Length));

@@ -48,7 +48,7 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         foreach (var parameter in route.Parameters.Where(parameter => parameter != Parameters.Key))
             WriteParameter(parameter, parameter.IsHeader ? "header" : "query");
         json.WriteEndArray();
-        if (route.Body is var (type, meaning)) Object("requestBody", () => WriteBody(type, meaning));
+        if (route.Body is var (type, meaning)) Object("requestBody", () => WriteBody(route, type, meaning));
         Object("responses", () =>
         {
             foreach (var success in route.Successes) WriteSuccess(route, success);
@@ -84,8 +84,8 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         })));
     });
 
-    private void WriteBody(string type, string meaning) => WriteContent(meaning, type == Success.JsonLines
-        ? [(Success.Json, OpenApiSchemas.ArrayOf(_schemas.BatchOperation())), (type, _schemas.BatchOperation())]
+    private void WriteBody(Route route, string type, string meaning) => WriteContent(meaning, type == Success.JsonLines
+        ? [(Success.Json, OpenApiSchemas.ArrayOf(_schemas.BodyLine(route))), (type, _schemas.BodyLine(route))]
         : [(type, new JsonObject { ["type"] = "string", ["format"] = "binary" })]);
 
     /// <summary>A generated client asks for the first media type, and has one result type for all statuses.</summary>

@@ -15,6 +15,7 @@ internal sealed class OpenApiSchemas
           "key": {"type": "string"},
           "value": {"type": "string", "description": "the text of a put, or the amount of an add"},
           "ttl": {"type": "string"},
+          "lease": {"type": "string", "description": "a put attaches its key to the lease with this id"},
           "min": {"type": "string", "description": "an integer; an add fails if its sum would be below it"},
           "max": {"type": "string", "description": "an integer; an add fails if its sum would be above it"},
           "if_absent": {"type": "boolean"},
@@ -22,6 +23,8 @@ internal sealed class OpenApiSchemas
           "if_version": {"type": "string"},
           "print_old": {"type": "boolean"}}}
         """;
+
+    private const string WantedKey = """{"type": "object", "required": ["key"], "properties": {"key": {"type": "string"}}}""";
 
     private static readonly Dictionary<string, Func<string>> s_documents = new()
     {
@@ -45,7 +48,10 @@ internal sealed class OpenApiSchemas
 
     public static JsonObject ArrayOf(JsonObject item) => new() { ["type"] = "array", ["items"] = item };
 
-    public JsonObject BatchOperation() => Define(nameof(Operation), JsonNode.Parse(Operation)!);
+    /// <summary>Returns a reference to the schema of one line in the body of a request.</summary>
+    public JsonObject BodyLine(Route route) => route == GetManyRoute.Route
+        ? Define(nameof(WantedKey), JsonNode.Parse(WantedKey)!)
+        : Define(nameof(Operation), JsonNode.Parse(Operation)!);
 
     /// <summary>
     /// Returns a reference to a schema that any of the documents fits. "kvd.write/1" is named "Write".

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
@@ -28,9 +27,7 @@ internal static class Parameters
 
     public static readonly Parameter<TimeSpan> Ttl = Duration("ttl", "the time until the record expires, such as 30s or 7d", 1, 36_500 * 86_400_000L);
 
-    public static readonly Parameter<ulong> Lease = new(
-        "lease", "the id of a lease", "the 16 hexadecimal digits of a lease",
-        text => text.Length == 16 && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0 ? id : null);
+    public static readonly Parameter<ulong> Lease = new("lease", "the id of a lease", LeaseIds.Expected, LeaseIds.Parse);
 
     public static readonly Parameter IfMatch =
         new("If-Match", "412 unless the ETag is one of these") { IsHeader = true };

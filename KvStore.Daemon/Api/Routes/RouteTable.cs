@@ -13,7 +13,7 @@ internal static class RouteTable
 
     public static IReadOnlyList<Route> All { get; } =
     [
-        GetRoute.Route, WriteRoutes.Put, WriteRoutes.Delete, ListRoute.Route, WriteRoutes.Add, BatchRoute.Route,
+        GetRoute.Route, WriteRoutes.Put, WriteRoutes.Delete, ListRoute.Route, GetManyRoute.Route, WriteRoutes.Add, BatchRoute.Route,
         LeaseRoutes.List, LeaseRoutes.Grant, LeaseRoutes.Renew, LeaseRoutes.Revoke, LockRoutes.Acquire, LockRoutes.Renew, LockRoutes.Release,
         HistoryRoutes.Get, HistoryRoutes.List, UsageRoutes.Sizes, UsageRoutes.Activity,
         new("GET", "/v1/whoami", "whoami", "Says what the caller's token allows.", WhoAmI)

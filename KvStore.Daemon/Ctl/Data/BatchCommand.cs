@@ -30,7 +30,7 @@ internal sealed class BatchCommand : CtlCommand
 
     public override string Details =>
         "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add or check. "
-        + "Other fields are ttl, if_absent, if_present, if_version and print_old, and min and max for an add. "
+        + "Other fields are ttl, if_absent, if_present, if_version and print_old, lease for a put, and min and max for an add. "
         + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
     public override bool ServesPrograms => true;

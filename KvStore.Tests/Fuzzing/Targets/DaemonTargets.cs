@@ -41,6 +41,7 @@ internal static class DaemonTargets
     private static readonly string[] BatchLines =
     [
         "{\"op\":\"put\",\"key\":\"k\",\"value\":{\"base64\":\"YQ==\"},\"ttl\":\"5s\",\"if_absent\":true}\n\n{\"op\":\"delete\",\"key\":{\"utf8\":\"k\"}}\n",
+        """{"op":"put","key":"k","value":"v","lease":"0123456789abcdef"}""",
         "{\"op\":\"delete\",\"key\":\"k\",\"if_version\":\"7.8\"}\r\n", "{\"op\":\"put\",\"key\":\"\\u00e9\",\"value\":\"\",\"if_version\":\"1.2@3.4.n5\"}",
         "[{\"op\":\"check\",\"key\":\"k\",\"if_present\":true},{\"op\":\"add\",\"key\":\"k\",\"value\":-12,\"print_old\":true}]",
     ];
@@ -107,7 +108,7 @@ internal static class DaemonTargets
             t => WriteModeOptions.TryParseId(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
             ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
-        Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.Parse", "Conditions.TryParse"], BatchLines, ReadBatch,
+        Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.Parse", "Conditions.TryParse", "LeaseIds.Parse"], BatchLines, ReadBatch,
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },

@@ -41,7 +41,12 @@ internal sealed class ApiAccessTests
         foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json", "GET /v1/whoami", "GET /v1/activity"]))
         {
             var needsLease = request.Contains("/v1/l") && request.Split(' ')[0] is "PUT" or "DELETE";
-            var body = request.EndsWith("batch", StringComparison.Ordinal) ? """{"op":"delete","key":"k"}""" : null;
+            var body = request switch
+            {
+                "POST /v1/batch" => """{"op":"delete","key":"k"}""",
+                "POST /v1/get" => """{"key":"shop/1"} {"key":"k"}""",
+                _ => null,
+            };
             (await api.SendAsync(needsLease ? $"{request}?lease=0123456789abcdef" : request, body)).Expect(403);
         }
 

@@ -268,6 +268,33 @@ internal sealed class ApiDataTests
     }
 
     [Test]
+    public async Task A_get_of_several_keys_has_a_line_for_each_and_fails_as_a_read()
+    {
+        (await _api.SendAsync("PUT /v1/keys/many/a", "1")).Expect(200);
+        var both = await _api.SendAsync("POST /v1/get?read=quorum", """[{"key":"many/none"},{"key":{"base64":"bWFueS9h"}}]""");
+        both.Expect(200).Text.ShouldMatch("""^.*"many/none".*"found":false.*\n.*"many/a".*"value":{"utf8":"1"}.*"achieved":"quorum".*\n$""");
+        (await _api.SendAsync("POST /v1/get", "[]")).Expect(200).Text.ShouldBeEmpty();
+        (await _api.SendAsync("POST /v1/get", """{"kye":"k"}""")).Expect(400).Text.ShouldContain("\"outcome\":null");
+        (await _api.SendAsync("POST /v1/get", string.Concat(Enumerable.Repeat("""{"key":"k"}""", 1_001)))).Expect(413);
+        (await _api.SendAsync("PUT /v1/keys/many/large", new string('v', 6 << 20))).Expect(200);
+        var large = await _api.SendAsync("POST /v1/get", string.Concat(Enumerable.Repeat("""{"key":"many/large"}""", 3)));
+        large.Expect(413)["advice"].ShouldContain("fewer keys");
+    }
+
+    [Test]
+    public async Task A_put_in_a_batch_ends_with_its_lease()
+    {
+        var id = (await _api.SendAsync("POST /v1/leases/{job}")).Expect(200)["lease"];
+        await BatchAsync("", [$$"""{"op":"put","key":"{job}/claim","value":"","lease":"{{id}}"}"""], 200);
+        (await _api.SendAsync("GET /v1/keys/{job}/claim")).Expect(200).Headers["Kvd-Lease"].ShouldBe(id);
+        await BatchAsync("", [$$"""{"op":"put","key":"{job}/claim","value":"","lease":"{{id}}","ttl":"1s"}"""], 400);
+        await BatchAsync("", [$$"""{"op":"delete","key":"{job}/claim","lease":"{{id}}"}"""], 400);
+        (await BatchAsync("", [$$"""{"op":"put","key":"{other}","value":"","lease":"{{id}}"}"""], 409))["message"].ShouldContain("hash tag");
+        (await _api.SendAsync($"DELETE /v1/leases/{{job}}?lease={id}")).Expect(200);
+        (await _api.SendAsync("GET /v1/keys/{job}/claim")).Expect(404);
+    }
+
+    [Test]
     public async Task An_amount_keeps_all_64_bits()
     {
         (await _api.SendAsync("POST /v1/add/wide?by=1234567890123456789"))["sum"].ShouldBe("1234567890123456789");
