@@ -31,9 +31,9 @@ usage: ./build.sh VERB [arguments]
                       WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                check the shell scripts and the Python and Node clients, and build the benchmarks with analyzers
-  package [--client]  a .deb and an rpm in out, and the client's NuGet packages in out/nuget; with --client, only those
+  package [--client]  a .deb and an rpm in out, and the clients' packages in out/nuget and out/clients; with --client, only those
   image               out/kvd-VERSION-ARCHITECTURE.oci.tar: a container image from this machine's libraries, for podman and Docker
-  release             out/release: packages and archives for x86-64 and arm64, NuGet packages and a list of components, built twice and compared
+  release             out/release: packages and archives for x86-64 and arm64, the clients' packages and a list of components, built twice and compared
   clean               remove everything that was built
 EOF
 }
@@ -182,11 +182,9 @@ format() {
 }
 
 lint_clients() {
-  need mypy --no-install-recommends mypy
-  need flake8 --no-install-recommends flake8
-  need tsc --no-install-recommends node-typescript
+  need_client_linters
   mypy --strict --python-version 3.9 --cache-dir /dev/null packaging/clients/kvd.py
-  flake8 --max-line-length 120 packaging/clients/kvd.py
+  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/Processes/Clients
   tsc --project packaging/clients
   say "mypy, flake8 and tsc passed the clients"
 }
@@ -209,7 +207,9 @@ package() {
   if [[ $* != '' && $* != --client ]]; then usage >&2; exit 2; fi
   need_sdk
   packaging/build-nuget.sh out/nuget
-  say "built KvStore.Client and KvStore.Client.Hosting in out/nuget"
+  need_python_module hatchling
+  packaging/build-clients.sh out/clients
+  say "built KvStore.Client and KvStore.Client.Hosting in out/nuget, and kvd-client for pip and npm in out/clients"
   if [[ $* == --client ]]; then return; fi
   need_package_tools
   need_rpm_tools
@@ -238,6 +238,7 @@ release() {
   need_linker
   need_package_tools
   need_rpm_tools
+  need_python_module hatchling
   case $(uname -m) in
     x86_64) need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;;
     aarch64) need x86_64-linux-gnu-gcc gcc-x86-64-linux-gnu libc6-dev-amd64-cross ;;

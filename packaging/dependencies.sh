@@ -58,6 +58,15 @@ need_rpm_tools() {
   need rpmlint rpmlint
 }
 
+# need_python_module MODULE: Debian's package of it, for Debian's Python.
+need_python_module() { /usr/bin/python3 -c "import $1" 2> /dev/null || apt_install --no-install-recommends "python3-$1"; }
+
+need_client_linters() {
+  need mypy --no-install-recommends mypy
+  need flake8 --no-install-recommends flake8
+  need tsc --no-install-recommends node-typescript
+}
+
 # need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.
 need_or_skip() { ("$@") || say "the tests that need it will be skipped"; }
 
@@ -80,6 +89,9 @@ need_slow_test_tools() {
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
+  for tool in hatchling pip fastapi uvicorn; do need_or_skip need_python_module "$tool"; done
+  need_or_skip need npm --no-install-recommends npm
+  need_or_skip need_client_linters
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
     need_or_skip apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql

@@ -43,6 +43,7 @@ for target in "${targets[@]}"; do
   packaging/check-rpm.sh "$package" >&2
 done
 packaging/build-nuget.sh "$output" "-p:PathMap=$PWD=/kvd"
+packaging/build-clients.sh "$output"
 packaging/components.sh > "$output/kvd_$version.cdx.json"
 cp CHANGELOG.md "$output"
 (cd "$output" && sha256sum -- * > ../SHA256SUMS && mv ../SHA256SUMS .)

@@ -59,7 +59,7 @@ internal sealed class HttpHowToTests
 
     [TestCase("curl", "example.sh", "sh -e example.sh", "welcome")]
     [TestCase("python3", "example.py", "python3 -u example.py", "hello again")]
-    [TestCase("node", "example.mjs", "NODE_EXTRA_CA_CERTS=ca.pem node example.mjs", "hello again")]
+    [TestCase("node", "example.mjs", "node example.mjs", "hello again")]
     public void An_example_writes_reads_scans_and_sees_a_change(string tool, string file, string command, string replaced)
     {
         Require(tool);
@@ -69,7 +69,7 @@ internal sealed class HttpHowToTests
         {
             Connect(via);
             Operate("delete", "shop/news");
-            File.WriteAllText(Path.Combine(_directory, file), Localized(page[file]));
+            File.WriteAllText(Path.Combine(_directory, file), Localized(page[file]).Replace("kvd-client", "./kvd.mjs"));
             Run(command, onScan: () =>
             {
                 Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe(replaced);

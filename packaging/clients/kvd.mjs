@@ -1,33 +1,55 @@
-// A client of kvd's HTTP API, for Node 18 or later. Copy this file into your project.
-// The guide is docs/how-to/use-python-and-node.md. MIT licence.
+// A client of kvd's HTTP API, for Node 18 or later. Install the package kvd-client, or copy this file.
+// kvd.d.mts has the types, and describes each method. The guide is docs/how-to/use-python-and-node.md. MIT licence.
 
+import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
+import * as http from "node:http";
+import * as https from "node:https";
 import { hostname } from "node:os";
+import { emitWarning } from "node:process";
+
+export const version = "0.4.0";
 
 /** After these statuses, another node or a later attempt may succeed. 0 stands for no response. */
 const TRANSIENT = [0, 429, 502, 503, 504];
 /** The outcomes that the cluster stores under an idempotency key. They hold for all attempts. */
 const VERDICTS = ["condition_failed", "not_a_number", "lease_gone"];
-/** Without one of these parameters, a node would take a default, such as all keys. */
-const REQUIRED = ["key", "prefix", "by"];
+/** The fields of each operation of a batch, besides those of all. */
+const FIELDS = new Map([
+  ["put", ["value", "ttl", "ttlMs", "lease"]], ["add", ["value", "min", "max", "ttl", "ttlMs"]],
+  ["delete", []], ["check", []],
+]);
+const COMMON_FIELDS = ["op", "key", "if_absent", "if_present", "if_version", "print_old"];
 /** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
 const POLL_MS = 10_000;
-/** The least time that a request gets at the end of a lock's wait, and for a release. */
-const LAST_MS = 2000;
+/** How long a request may take beyond the end of a lock's wait. */
+const OVERTIME_MS = 1000;
+/** How long a release tries: usually, and while the program stops. */
+const RELEASE_MS = 2000;
+const HURRIED_MS = 300;
+/** So many ordinary requests run at once. So many connections to a node stay open, too. */
+const CONNECTIONS = 32;
+const KEY_BYTES = 4096;
+const KEYS_PER_GET = 1000;
+const DAY_MS = 86_400_000;
 const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
+const UNTRUSTED = "The option ca, or the file in NODE_EXTRA_CA_CERTS, must have the output of 'kvctl cluster ca'";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * @typedef {string | Uint8Array} Value
- * @typedef {number | bigint} Amount
- * @typedef {Record<string, string | Amount | null | undefined>} Query
- * @typedef {{status: number, headers: Headers, body: Uint8Array}} Reply
- * @typedef {{headers?: Record<string, string>, body?: Value, waitMs?: number, timeoutMs?: number,
- *   signal?: AbortSignal}} RequestOptions
+ * @typedef {import("./kvd.mjs").Client} DeclaredClient
+ * @typedef {import("./kvd.mjs").Value} Value
+ * @typedef {import("./kvd.mjs").Encoded} Encoded
+ * @typedef {import("./kvd.mjs").Abortable} Abortable
+ * @typedef {import("./kvd.mjs").PutOptions} PutOptions
+ * @typedef {import("./kvd.mjs").LeaseOptions} LeaseOptions
+ * @typedef {Record<string, string | number | Uint8Array | null>} Query
+ * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Reply
+ * @typedef {{timeoutMs?: number, signal?: AbortSignal}} Timing
+ * @typedef {Timing & {headers?: Record<string, string>, body?: Uint8Array, waitMs?: number}} RequestOptions
  */
 
-/** A failed request. For a write, `outcome` is "not_applied", or "unknown" if it may have taken effect. */
 export class KvdError extends Error {
   /**
    * @param {string} code @param {string} message @param {number} status
@@ -43,147 +65,133 @@ export class KvdError extends Error {
 }
 
 export class KvdRecord {
-  /** @param {string} key @param {Uint8Array} value @param {string} revision */
-  constructor(key, value, revision) {
+  /** @param {string} key @param {Uint8Array} value @param {string} revision @param {string | null} lease */
+  constructor(key, value, revision, lease = null) {
     this.key = key;
     this.value = value;
     this.revision = revision;
+    this.lease = lease;
   }
 
   get text() {
     return utf8.decode(this.value);
   }
+
+  /** @returns {import("./kvd.mjs").Check} */
+  get check() {
+    return { op: "check", key: this.key, if_version: this.revision };
+  }
 }
 
-/**
- * Create one and share it. Writes are strong and apply at most once. Reads use a quorum.
- * A request tries the nodes in turn for `timeoutMs`, each for a third of that.
- */
+/** @implements {DeclaredClient} */
 export class Client {
-  #urls;
-  #headers;
-  #timeoutMs;
-  #node = 0;
+  #nodes;
 
-  /** @param {string[]} urls @param {{token?: string, timeoutMs?: number}} options */
+  /** @param {string[]} urls @param {import("./kvd.mjs").ClientOptions} options */
   constructor(urls, options = {}) {
-    const { token, timeoutMs = 15_000 } = only(options, "token", "timeoutMs");
-    checkUrls(urls);
-    if (token && /\p{Control}/u.test(token.trim())) throw new TypeError("the token must be one line of text");
-    this.#urls = urls.map(url => url.replace(/\/$/, ""));
-    this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : undefined;
-    this.#timeoutMs = timeoutMs;
+    const { token, ca, timeoutMs = 15_000 } = only(options, "token", "ca", "timeoutMs");
+    this.#nodes = new Nodes(urls, token, ca, milliseconds("timeoutMs", timeoutMs, 1));
   }
 
-  /**
-   * Returns null if the key has no record.
-   * @param {string} key
-   */
-  async get(key) {
-    const reply = await this.#request("GET", "keys/", { key, read: "quorum" });
-    return reply.status === 404 ? null : new KvdRecord(key, reply.body, revisionOf(reply));
+  /** @param {string} key @param {Abortable} options */
+  async get(key, options = {}) {
+    const { signal } = only(options, "signal");
+    return get(this.#nodes.queued, keyBytes(key), { signal });
   }
 
-  /**
-   * Returns the new revision.
-   * @param {string} key @param {Value} value @param {{ttlMs?: number}} options
-   */
+  /** @param {readonly string[]} keys @param {Abortable} options */
+  async getMany(keys, options = {}) {
+    const { signal } = only(options, "signal");
+    if (!Array.isArray(keys)) throw new TypeError("keys must be an array");
+    const wanted = keys.map(key => ({ key: field(keyBytes(key)) }));
+    const records = [];
+    for (let first = 0; first < wanted.length; first += KEYS_PER_GET) {
+      const body = valueBytes(JSON.stringify(wanted.slice(first, first + KEYS_PER_GET)));
+      const reply = await this.#nodes.queued("POST", "get", { read: "quorum" }, { body, signal });
+      records.push(...documentsOf(reply).map(line => line.found ? recordOf(line) : null));
+    }
+    return records;
+  }
+
+  /** @param {string} key @param {Value} value @param {PutOptions} options */
   async put(key, value, options = {}) {
-    const { ttlMs } = only(options, "ttlMs");
-    return revisionOf(await this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, checked(value)));
+    return revisionOf(await this.#put(key, value, options));
   }
 
   /**
-   * Puts the value only if the record has this revision. Null requires that the key has no record.
-   * @param {string} key @param {string | null | undefined} revision @param {Value} value
-   * @param {{ttlMs?: number}} options
+   * @param {string} key @param {string | null | undefined} revision @param {Value} value @param {PutOptions} options
    */
   async compareAndSet(key, revision, value, options = {}) {
-    const { ttlMs } = only(options, "ttlMs");
     /** @type {Record<string, string>} */
-    const condition = revision ? { "If-Match": `"${revision}"` } : { "If-None-Match": "*" };
-    const write = this.#write("PUT", "keys/", { key, ttl: duration(ttlMs) }, checked(value), condition);
-    return await unlessConditionFails(write) !== null;
+    const condition = revision ? { "If-Match": `"${checkedRevision(revision)}"` } : { "If-None-Match": "*" };
+    return await unlessConditionFails(this.#put(key, value, options, condition)) !== null;
   }
 
-  /**
-   * Returns whether the key had a record.
-   * @param {string} key @returns {Promise<boolean>}
-   */
-  async delete(key) {
-    return documentsOf(await this.#write("DELETE", "keys/", { key }))[0].existed;
+  /** @param {string} key @param {Abortable} options @returns {Promise<boolean>} */
+  async delete(key, options = {}) {
+    const { signal } = only(options, "signal");
+    return documentsOf(await this.#write("DELETE", "keys/", { key: keyBytes(key) }, { signal }))[0].existed;
   }
 
-  /**
-   * Returns the counter's new value: a number, or from 2^53 on a BigInt. If that would be out of bounds, it changes
-   * nothing and returns null. A bound of null is no bound.
-   * @param {string} key @param {Amount} by @param {{min?: Amount | null, max?: Amount | null, ttlMs?: number}} options
-   */
+  /** @param {string} key @param {number | bigint} by @param {import("./kvd.mjs").AddOptions} options */
   async add(key, by = 1, options = {}) {
     // Before the options, undefined is JavaScript's way to ask for the default.
     if (arguments.length === 2 && arguments[1] === undefined) throw new TypeError("the amount must not be undefined");
-    const { min, max, ttlMs } = only(options, "min", "max", "ttlMs");
-    checkDefined(options, "ttlMs");
-    const reply = await unlessConditionFails(this.#write("POST", "add/", { key, by, min, max, ttl: duration(ttlMs) }));
+    const { min = null, max = null, ttlMs, signal } = only(options, "min", "max", "ttlMs", "signal");
+    checkDefined(options, "ttlMs", "signal");
+    const bounds = { min: min === null ? null : amount("min", min), max: max === null ? null : amount("max", max) };
+    const query = { key: keyBytes(key), by: amount("by", by), ttl: ttlOf(ttlMs), ...bounds };
+    const reply = await unlessConditionFails(this.#write("POST", "add/", query, { signal }));
     if (reply === null) return null;
     const [{ sum }] = documentsOf(reply);
     return Number.isSafeInteger(Number(sum)) ? Number(sum) : BigInt(sum);
   }
 
-  /**
-   * Applies operations such as {op: "put", key: "{tag}k", value: "v"} atomically.
-   * Returns false, and changes nothing, if a condition or a bound fails.
-   * @param {Record<string, unknown>[]} operations
-   */
-  async batch(operations) {
-    for (const operation of [operations].flat()) {
-      checkDefined(operation, "ttl", "print_old", ...operation.op === "add" ? [] : ["value"]);
-    }
-    const body = JSON.stringify(operations, (_, value) => typeof value === "bigint" ? String(value) : value);
-    return await unlessConditionFails(this.#write("POST", "batch", {}, body)) !== null;
+  /** @param {readonly import("./kvd.mjs").Operation[]} operations @param {Abortable} options */
+  async batch(operations, options = {}) {
+    const { signal } = only(options, "signal");
+    const body = valueBytes(JSON.stringify([operations].flat().map(encodeOperation)));
+    return await unlessConditionFails(this.#write("POST", "batch", {}, { body, signal })) !== null;
   }
 
-  /**
-   * Yields the records with a prefix, in key order.
-   * @param {string} prefix @param {{signal?: AbortSignal}} options
-   */
+  /** @param {string} prefix @param {Abortable} options */
   async *scan(prefix, options = {}) {
     const { signal } = only(options, "signal");
+    const query = { prefix: prefixBytes(prefix), read: "quorum" };
     /** @type {string | null} */
     let cursor = null;
     do {
       /** @type {Reply} */
-      const reply = await this.#request("GET", "keys", { prefix, read: "quorum", cursor }, { signal });
-      yield* recordsOf(reply);
-      cursor = reply.headers.get("Kvd-Cursor");
+      const reply = await this.#nodes.queued("GET", "keys", { ...query, cursor }, { signal });
+      yield* documentsOf(reply).map(recordOf);
+      cursor = reply.headers["kvd-cursor"] ?? null;
     } while (cursor !== null);
   }
 
-  /**
-   * Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage.
-   * @param {string} prefix @param {{signal?: AbortSignal}} options
-   * @returns {AsyncGenerator<Map<string, KvdRecord>>}
-   */
+  /** @param {string} prefix @param {Abortable} options */
   async *watch(prefix, options = {}) {
     const { signal } = only(options, "signal");
+    const query = { prefix: prefixBytes(prefix), limit: 10_000, read: "quorum" };
     let last = null;
-    /** @type {Record<string, string>} */
-    let headers = {};
+    /** @type {RequestOptions} */
+    let known = {};
     for (;;) {
+      /** @type {Map<string, KvdRecord>} */
       const records = new Map();
+      /** @type {Reply} */
       let reply;
       try {
-        reply = await this.#request("GET", "keys", { prefix, limit: 10_000 }, { headers, waitMs: POLL_MS, signal });
+        reply = await this.#nodes.request("GET", "keys", query, { ...known, signal });
         if (reply.status === 304) continue;
-        const all = reply.headers.has("Kvd-Cursor") ? this.scan(prefix, { signal }) : recordsOf(reply);
+        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal }) : documentsOf(reply).map(recordOf);
         for await (const record of all) records.set(record.key, record);
       } catch (error) {
         if (last === null || !hasStatus(error, TRANSIENT)) throw error;
         continue;
       }
       // A node can wait for only one page. So a larger prefix is polled.
-      const isLarge = reply.headers.has("Kvd-Cursor");
-      headers = isLarge ? {} : { "If-None-Match": reply.headers.get("ETag") ?? "" };
+      const isLarge = reply.headers["kvd-cursor"] !== undefined;
+      known = isLarge ? {} : { headers: { "If-None-Match": reply.headers.etag ?? "" }, waitMs: POLL_MS };
       const state = JSON.stringify([...records.values()].map(record => [record.key, record.revision]));
       if (state !== last) yield records;
       last = state;
@@ -192,174 +200,416 @@ export class Client {
   }
 
   /**
-   * Acquires a lock, runs the work, releases the lock, and returns the work's result.
-   * Throws "condition_failed" if the lock is still held after `waitMs`. An outage prolongs the wait by up to 3 seconds.
-   * A `waitMs` of 0 makes one request, with the usual timeout.
-   *
-   * Stop working when `lost` is aborted. A paused process runs on before it notices. So put `check` into each batch,
-   * and pass `fence` to other systems.
    * @template T
-   * @param {string} key
-   * @param {(held: {lost: AbortSignal, fence: bigint, check: Record<string, unknown>}) => T | Promise<T>} work
-   * @param {{ttlMs?: number, waitMs?: number, signal?: AbortSignal}} options The signal ends the wait.
+   * @param {string} key @param {(held: import("./kvd.mjs").Lock) => T | Promise<T>} work
+   * @param {import("./kvd.mjs").LockOptions} options
    */
   async lock(key, work, options = {}) {
-    const { ttlMs = 15_000, waitMs = Infinity, signal } = only(options, "ttlMs", "waitMs", "signal");
-    const until = performance.now() + waitMs;
-    let held;
-    for (let pollMs = 0; !held; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
-      // A request's last attempt may begin just before its timeout, so a request gets only half of the rest.
-      const restMs = Math.max(0, until - performance.now() - pollMs);
-      const timeoutMs = waitMs > 0 ? Math.min(this.#timeoutMs, restMs / 2 + LAST_MS) : this.#timeoutMs;
-      held = await this.#acquire(key, ttlMs, { waitMs: pollMs, timeoutMs, signal }).catch(async error => {
-        if (hasStatus(error, [412]) && await this.#hasPlainRecord(key, { timeoutMs, signal })) {
-          throw new KvdError(error.code, NOT_A_LOCK, error.status, error.outcome);
-        }
-        if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
-      });
-    }
-    try {
-      return await work(held.lock);
-    } finally {
-      await held.release();
-    }
-  }
-
-  /** @param {string} key @param {RequestOptions} options */
-  async #hasPlainRecord(key, options) {
-    const reply = await this.#request("GET", "keys/", { key, read: "quorum" }, options).catch(() => null);
-    return reply?.status === 200 && !reply.headers.has("Kvd-Lease");
-  }
-
-  /** @param {string} key @param {number} ttlMs @param {RequestOptions} timing */
-  async #acquire(key, ttlMs, timing) {
-    // After a lost response, the lock of that attempt blocks the next until its time to live ends.
-    const options = { body: hostname(), ...timing };
-    const reply = await this.#request("POST", "locks/", { key, ttl: duration(ttlMs) }, options);
-    const [{ lease, fence }] = documentsOf(reply);
-    const lost = new AbortController();
-    const release = async () => {
-      lost.abort();
-      // If the cluster does not answer soon, the lock expires.
-      const timeoutMs = Math.min(this.#timeoutMs, Math.max(LAST_MS, ttlMs / 10));
-      await this.#request("DELETE", "locks/", { key, lease }, { timeoutMs }).catch(() => {});
-    };
-    await this.#keep({ key, lease }, ttlMs, lost, timing.timeoutMs).catch(async error => {
-      await release();
-      throw error;
-    });
-    const check = { op: "check", key, if_version: revisionOf(reply) };
-    return { lock: { lost: lost.signal, fence: BigInt(fence), check }, release };
+    const { waitMs = Infinity, ...rest } = only(options, "ttlMs", "waitMs", "signal");
+    const holder = new Holder(this.#nodes, key, work, rest);
+    return holder.during(await holder.lock(milliseconds("waitMs", waitMs, -Infinity)), work);
   }
 
   /**
-   * Renews a lock once, and then in the background until it is lost.
-   * @param {Query} lease @param {number} ttlMs @param {AbortController} lost @param {number} [firstTimeoutMs]
+   * @template T
+   * @param {string} name @param {(lease: import("./kvd.mjs").Lease) => T | Promise<T>} work
+   * @param {LeaseOptions} options
    */
-  async #keep(lease, ttlMs, lost, firstTimeoutMs) {
+  async grant(name, work, options = {}) {
+    const holder = new Holder(this.#nodes, name, work, options);
+    return holder.during(await holder.grant(), work);
+  }
+
+  /**
+   * @template T
+   * @param {string} key @param {Value} value
+   * @param {(registration: import("./kvd.mjs").Registration) => T | Promise<T>} work @param {LeaseOptions} options
+   */
+  async register(key, value, work, options = {}) {
+    const holder = new Holder(this.#nodes, key, work, options);
+    return holder.during(await holder.register(valueBytes(value)), work);
+  }
+
+  /** @param {string} key @param {Value} value @param {PutOptions} options @param {Record<string, string>} [headers] */
+  #put(key, value, options, headers) {
+    const { ttlMs, lease, signal } = only(options, "ttlMs", "lease", "signal");
+    checkDefined(options, "ttlMs", "signal");
+    if (ttlMs !== undefined && lease !== undefined) throw invalid("a record has a ttlMs or a lease, not both");
+    const query = { key: keyBytes(key), ttl: ttlOf(ttlMs), lease: lease === undefined ? null : checkedLease(lease) };
+    return this.#write("PUT", "keys/", query, { body: valueBytes(value), headers, signal });
+  }
+
+  /** @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options */
+  #write(method, path, query, options) {
+    const headers = { ...options.headers, "Idempotency-Key": randomUUID() };
+    return this.#nodes.queued(method, path, query, { ...options, headers });
+  }
+}
+
+/** @param {Nodes["request"]} send @param {Uint8Array} key @param {Timing} timing */
+async function get(send, key, timing) {
+  const reply = await send("GET", "keys/", { key, read: "quorum" }, timing);
+  if (reply.status === 404) return null;
+  return new KvdRecord(keyText(key), reply.body, revisionOf(reply), reply.headers["kvd-lease"]);
+}
+
+// Leases, locks and registrations
+
+/** Has a lease, which it renews in the background until its release. */
+class Holder {
+  #nodes;
+  #key;
+  #ttlMs;
+  #signal;
+  /** @type {string | null} */
+  #lease = null;
+  #lost = new AbortController();
+
+  /** @param {Nodes} nodes @param {string} name @param {unknown} work @param {LeaseOptions} options */
+  constructor(nodes, name, work, options) {
+    if (typeof work !== "function") throw new TypeError("the work must be a function, and comes before the options");
+    const { ttlMs = 15_000, signal } = only(options, "ttlMs", "signal");
+    this.#nodes = nodes;
+    this.#key = keyBytes(name);
+    this.#ttlMs = milliseconds("ttlMs", ttlMs, 2000, 30 * DAY_MS);
+    this.#signal = signal;
+  }
+
+  /** @template H, T @param {H} held @param {(held: H) => T | Promise<T>} work */
+  async during(held, work) {
+    try {
+      return await work(held);
+    } finally {
+      await this.#release(false);
+    }
+  }
+
+  async grant() {
+    return this.#keep("leases/", await this.#newLease({ signal: this.#signal }), Infinity);
+  }
+
+  /** @param {number} waitMs */
+  async lock(waitMs) {
+    const [until, signal, usualMs] = [performance.now() + waitMs, this.#signal, this.#nodes.timeoutMs];
+    const timeoutAfter = (pollMs = 0) => waitMs <= 0 ? usualMs
+      : Math.min(usualMs, Math.max(0, until - performance.now() - pollMs) + OVERTIME_MS - HURRIED_MS);
+    const query = { key: this.#key, ttl: duration(this.#ttlMs) };
+    for (let pollMs = 0; ; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
+      try {
+        // After a lost response, the lock of that attempt blocks the next until its time to live ends.
+        const options = { body: valueBytes(hostname()), waitMs: pollMs, timeoutMs: timeoutAfter(pollMs), signal };
+        const reply = await this.#nodes.request("POST", "locks/", query, options);
+        const [{ lease, fence }] = documentsOf(reply);
+        const { check } = new KvdRecord(keyText(this.#key), options.body, revisionOf(reply));
+        return { ...await this.#keep("locks/", lease, timeoutAfter()), fence: BigInt(fence), check };
+      } catch (error) {
+        if (hasStatus(error, [412])) {
+          const timing = { timeoutMs: timeoutAfter(), signal };
+          const record = await get(this.#nodes.request, this.#key, timing).catch(() => null);
+          if (record?.lease === null) throw new KvdError("condition_failed", NOT_A_LOCK, 412, "not_applied");
+        }
+        if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
+      }
+    }
+  }
+
+  /** @param {Uint8Array} value */
+  async register(value) {
+    for (const until = performance.now() + 2 * this.#ttlMs; ; await sleep(250, this.#signal)) {
+      try {
+        await this.#assertRecord(value, { signal: this.#signal });
+        break;
+      } catch (error) {
+        if (hasStatus(error, [409, 412]) && performance.now() < until) continue;
+        await this.#release(true);
+        throw error;
+      }
+    }
+    const registration = { problem: /** @type {KvdError | null} */ (null) };
+    const timing = { timeoutMs: this.#ttlMs * 2 / 5, signal: this.#lost.signal };
+    this.#repeat(async () => {
+      const problem = await this.#assertRecord(value, timing).then(() => null, error => error);
+      if (!timing.signal.aborted) registration.problem = problem;
+    });
+    return registration;
+  }
+
+  /** @param {Uint8Array} body @param {Timing} timing */
+  async #assertRecord(body, timing) {
+    if (this.#lease !== null) {
+      await this.#ask("PUT", "leases/", timing).catch(error => {
+        if (error?.code !== "lease_gone") throw error;
+        this.#lease = null;
+      });
+    }
+    this.#lease ??= await this.#newLease(timing);
+    const record = await get(this.#nodes.request, this.#key, timing);
+    if (record === null) {
+      await this.#ask("PUT", "keys/", { ...timing, body, headers: { "If-None-Match": "*" } });
+    } else if (record.lease === null) {
+      const message = "the key has a record without a lease: delete it, or use another key";
+      throw new KvdError("condition_failed", message, 400, "not_applied");
+    } else if (record.lease !== this.#lease) {
+      throw new KvdError("condition_failed", "another client has registered the key", 412, "not_applied");
+    }
+  }
+
+  /**
+   * Renews a lease once, and then in the background until it is lost.
+   * @param {string} path @param {string} id @param {number} firstTimeoutMs
+   */
+  async #keep(path, id, firstTimeoutMs) {
+    const lost = this.#lost = new AbortController();
+    this.#lease = id;
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let expiry;
     lost.signal.addEventListener("abort", () => clearTimeout(expiry));
-    const renew = async (mostMs = Infinity) => {
+    /** @param {number} mostMs @param {AbortSignal} [signal] */
+    const renew = async (mostMs, signal) => {
       // The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
-      const stopAt = performance.now() + ttlMs * 2 / 3;
-      await this.#request("PUT", "locks/", lease, { timeoutMs: Math.min(mostMs, ttlMs * 2 / 5), signal: lost.signal });
+      const stopAt = performance.now() + this.#ttlMs * 2 / 3;
+      await this.#ask("PUT", path, { timeoutMs: Math.min(mostMs, this.#ttlMs * 2 / 5), signal });
       clearTimeout(expiry);
       if (!lost.signal.aborted) expiry = setTimeout(() => lost.abort(), stopAt - performance.now());
     };
-    // The request for the lock may have waited, so only a renewal tells from when the time to live counts.
-    await renew(firstTimeoutMs);
-    void (async () => {
-      while (await sleep(ttlMs / 5, lost.signal)) {
-        await renew().catch(error => hasStatus(error, TRANSIENT) || lost.abort(error));
-      }
-    })();
+    // The request may have waited, so only a renewal tells from when the time to live counts.
+    await renew(firstTimeoutMs, this.#signal).catch(async error => {
+      await this.#release(true);
+      throw error;
+    });
+    this.#repeat(() => renew(Infinity, lost.signal).catch(error => hasStatus(error, TRANSIENT) || lost.abort(error)));
+    return { id, lost: lost.signal };
+  }
+
+  /** @param {() => Promise<unknown>} step It must not throw. */
+  async #repeat(step) {
+    while (await sleep(this.#ttlMs / 5, this.#lost.signal)) await step();
   }
 
   /**
-   * @param {string} method @param {string} path @param {Query} query @param {Value} [body]
-   * @param {Record<string, string>} [headers]
+   * If the cluster does not answer soon, the lease expires.
+   * @param {boolean} isHurried
    */
-  #write(method, path, query, body, headers) {
-    return this.#request(method, path, query, { body, headers: { ...headers, "Idempotency-Key": randomUUID() } });
+  async #release(isHurried) {
+    this.#lost.abort();
+    /** @param {number} mostMs @param {AbortSignal} [signal] */
+    const revoke = (mostMs, signal) => this.#ask("DELETE", "leases/", {
+      timeoutMs: Math.min(mostMs, this.#nodes.timeoutMs), signal,
+    }).then(() => true, error => !hasStatus(error, TRANSIENT));
+    if (this.#lease === null || await revoke(HURRIED_MS) || isHurried) return;
+    await revoke(Math.max(RELEASE_MS, this.#ttlMs / 10) - HURRIED_MS, this.#signal);
   }
+
+  /** @param {Timing} timing @returns {Promise<string>} */
+  async #newLease(timing) {
+    const reply = await this.#nodes.request("POST", "leases/", { key: this.#key, ttl: duration(this.#ttlMs) }, timing);
+    return documentsOf(reply)[0].lease;
+  }
+
+  /** @param {string} method @param {string} path @param {RequestOptions} options */
+  #ask(method, path, options) {
+    return this.#nodes.request(method, path, { key: this.#key, lease: this.#lease }, options);
+  }
+}
+
+// Routing and retries
+
+/** Sends requests to the nodes of a cluster. */
+class Nodes {
+  #urls;
+  #headers;
+  #agents;
+  #node = 0;
+  #running = 0;
+  /** @type {Set<() => void>} */
+  #waiting = new Set();
+
+  /**
+   * @param {string[]} urls @param {string | undefined} token @param {Value | undefined} ca @param {number} timeoutMs
+   */
+  constructor(urls, token, ca, timeoutMs) {
+    checkUrls(urls);
+    if (token && /\p{Control}/u.test(token.trim())) throw new TypeError("the token must be one line of text");
+    if (ca !== undefined && !new TextDecoder().decode(valueBytes(ca)).includes("-----BEGIN CERTIFICATE-----")) {
+      throw new TypeError("the option ca must be the output of 'kvctl cluster ca', not the name of a file");
+    }
+    this.#urls = urls.map(url => url.replace(/\/$/, ""));
+    this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : {};
+    const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS };
+    this.#agents = { plain: new http.Agent(pooling), secure: new https.Agent({ ...pooling, ca }) };
+    this.timeoutMs = timeoutMs;
+  }
+
+  /**
+   * As `request`, for all but watches and leases: it waits while too many others run.
+   * @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options
+   */
+  queued = async (method, path, query, options) => {
+    const deadline = performance.now() + this.timeoutMs;
+    if (this.#running < CONNECTIONS) this.#running++;
+    else await this.#turn(options.signal);
+    try {
+      if (performance.now() < deadline) return await this.request(method, path, query, options, deadline);
+      const outcome = isWrite(method, path) ? "not_applied" : null;
+      throw new KvdError("deadline_exceeded", "earlier requests took all connections", 0, outcome);
+    } finally {
+      const [next] = this.#waiting;
+      if (next) next();
+      else this.#running--;
+    }
+  };
 
   /**
    * Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over.
    * @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options
+   * @param {number} [deadline]
    */
-  async #request(method, path, query, { headers, body, waitMs, timeoutMs = this.#timeoutMs, signal } = {}) {
+  request = async (method, path, query, options, deadline) => {
+    const { body = new Uint8Array(), waitMs, timeoutMs = this.timeoutMs, signal } = options;
     const waitUntil = performance.now() + (waitMs ?? 0);
-    const limitMs = Math.min(timeoutMs / 3, 60_000);
-    const init = { method, body, headers: new Headers({ ...this.#headers, ...headers }) };
+    const headers = { ...this.#headers, ...options.headers, "Content-Length": body.length };
+    deadline ??= waitUntil + timeoutMs;
     let isUnknown = false;
     for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
-      const node = this.#node;
-      const waitLeftMs = Math.max(0, waitUntil - performance.now());
+      const [node, now] = [this.#node, performance.now()];
+      const waitLeftMs = Math.max(0, waitUntil - now);
+      // The node answers by its own timeout. The margin of a quarter lets that answer arrive.
+      const limitMs = Math.max(1, Math.min(timeoutMs / 3, 60_000, (deadline - now - waitLeftMs) / 1.25));
       const timing = { timeout: duration(limitMs), wait: waitMs === undefined ? null : duration(waitLeftMs) };
       const url = `${this.#urls[node]}/v1/${path}?${encode({ ...query, ...timing })}`;
+      const agent = url.startsWith("https") ? this.#agents.secure : this.#agents.plain;
       try {
-        // The node answers by its own timeout. The margin lets that answer arrive.
-        return await attempt(url, init, waitLeftMs + limitMs * 1.25, signal);
+        const reply = await attempt(url, { method, headers, agent }, body, limitMs * 1.25, waitLeftMs, signal);
+        if ([200, 304].includes(reply.status) || (reply.status === 404 && reply.headers.etag)) return reply;
+        throw errorOf(reply);
       } catch (error) {
+        signal?.throwIfAborted();
         if (!(error instanceof KvdError)) throw error;
         isUnknown ||= error.outcome === "unknown";
         const isTransient = TRANSIENT.includes(error.status);
         if (isTransient) this.#node = (node + 1) % this.#urls.length;
-        if (!isTransient || performance.now() + pauseMs >= waitUntil + timeoutMs) {
+        // An attempt with hardly any time would only hide this error.
+        if (!isTransient || performance.now() + pauseMs >= deadline - Math.min(timeoutMs / 10, 1000)) {
           const outcome = isUnknown && !VERDICTS.includes(error.code) ? "unknown" : "not_applied";
-          error.outcome = method === "GET" ? null : outcome;
+          error.outcome = isWrite(method, path) ? outcome : null;
           throw error;
         }
       }
       await sleep(pauseMs * (1 + Math.random()) / 2, signal);
     }
+  };
+
+  /** @param {AbortSignal} [signal] @returns {Promise<void>} */
+  #turn(signal) {
+    signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const next = () => {
+        this.#waiting.delete(next);
+        forget();
+        if (signal?.aborted) reject(signal.reason);
+        else resolve();
+      };
+      const forget = onAbort(signal, next);
+      this.#waiting.add(next);
+    });
   }
 }
 
 /**
- * @param {string} url @param {RequestInit} init @param {number} limitMs @param {AbortSignal} [signal]
+ * It does without fetch, which cannot abort a TLS handshake, and so delays the end of the process.
+ * @param {string} url @param {Parameters<typeof http.request>[1]} options @param {Uint8Array} body
+ * @param {number} limitMs @param {number} waitMs @param {AbortSignal} [signal]
  * @returns {Promise<Reply>}
  */
-async function attempt(url, init, limitMs, signal) {
+async function attempt(url, options, body, limitMs, waitMs, signal) {
   signal?.throwIfAborted();
-  const stop = new AbortController();
-  const abort = () => stop.abort();
-  const timer = setTimeout(abort, limitMs);
-  signal?.addEventListener("abort", abort);
-  let reply;
+  const isSecure = url.startsWith("https");
+  const request = (isSecure ? https : http).request(url, options);
+  let isOpen = false;
+  const giveUp = () => request.destroy(new Error("timed out"));
+  const timers = [setTimeout(giveUp, waitMs + limitMs), setTimeout(() => isOpen || giveUp(), limitMs)];
+  const forget = onAbort(signal, giveUp);
   try {
-    const response = await fetch(url, { ...init, signal: stop.signal, redirect: "manual" });
-    reply = { status: response.status, headers: response.headers, body: new Uint8Array(await response.arrayBuffer()) };
+    return await new Promise((resolve, reject) => {
+      request.on("error", reject).on("socket", socket => {
+        isOpen = request.reusedSocket;
+        if (!isOpen) socket.once(isSecure ? "secureConnect" : "connect", () => { isOpen = true; });
+      }).on("response", response => {
+        /** @type {Uint8Array[]} */
+        const parts = [];
+        response.on("error", reject).on("data", part => parts.push(part)).on("end", () => resolve({
+          status: response.statusCode, headers: response.headers, body: new Uint8Array(Buffer.concat(parts)),
+        }));
+      }).end(body);
+    });
   } catch (error) {
-    signal?.throwIfAborted();
-    const cause = /** @type {{cause?: {syscall?: string, code?: string}}} */ (error).cause;
-    const message = `${new URL(url).host}: ${cause ?? error}`;
-    if (/CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? "")) {
-      throw new KvdError("unreachable", `${message}. NODE_EXTRA_CA_CERTS must name the output of 'kvctl cluster ca'`);
-    }
-    const isUnsent = cause?.code === "ECONNREFUSED" || ["connect", "getaddrinfo"].includes(cause?.syscall ?? "");
-    throw isUnsent ? new KvdError("unreachable", message) : new KvdError("connection_lost", message, 0, "unknown");
+    const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
+    const text = `${new URL(url).host}: ${message || code}`;
+    if (isOpen) throw new KvdError("connection_lost", text, 0, "unknown");
+    throw new KvdError("unreachable", /CERT|UNABLE_TO_VERIFY/.test(code) ? `${text}. ${UNTRUSTED}` : text);
   } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", abort);
+    timers.forEach(clearTimeout);
+    forget();
   }
-  if ([200, 304].includes(reply.status) || (reply.status === 404 && reply.headers.has("ETag"))) return reply;
-  throw errorOf(reply);
 }
 
-/** @param {Reply} reply */
-function errorOf(reply) {
-  try {
-    const [failure] = documentsOf(reply);
-    if (failure.schema === "kvd.error/1") {
-      return new KvdError(failure.error, failure.message, reply.status, failure.outcome);
-    }
-  } catch {
-    // The body is not JSON.
-  }
-  // A proxy has answered, perhaps after it passed the request on.
-  return new KvdError("http_error", `status ${reply.status}`, reply.status, reply.status >= 500 ? "unknown" : null);
+/** @param {string} method @param {string} path */
+function isWrite(method, path) {
+  return method !== "GET" && path !== "get";
+}
+
+/** @param {Query} query */
+function encode(query) {
+  /** @param {number} byte */
+  const escape = byte => /[\w./-]/.test(String.fromCharCode(byte))
+    ? String.fromCharCode(byte) : `%${byte.toString(16).padStart(2, "0")}`;
+  return Object.entries(query).filter(([, value]) => value !== null).map(([name, value]) =>
+    `${name}=${Array.from(value instanceof Uint8Array ? value : Buffer.from(String(value)), escape).join("")}`,
+  ).join("&");
+}
+
+/**
+ * Node warns of a leak if a signal has more than ten listeners. So all calls share one.
+ * @type {WeakMap<AbortSignal, Set<() => void>>}
+ */
+const listeners = new WeakMap();
+
+/**
+ * Returns a function that removes the listener.
+ * @param {AbortSignal | undefined} signal @param {() => void} listener @returns {() => void}
+ */
+function onAbort(signal, listener) {
+  if (!signal) return () => {};
+  const all = listeners.get(signal) ?? new Set();
+  if (!listeners.has(signal)) signal.addEventListener("abort", () => all.forEach(each => each()), { once: true });
+  listeners.set(signal, all.add(listener));
+  return () => all.delete(listener);
+}
+
+/**
+ * Resolves to false if the signal has ended the sleep.
+ * @param {number} ms @param {AbortSignal} [signal] @returns {Promise<boolean>}
+ */
+function sleep(ms, signal) {
+  return new Promise(resolve => {
+    const wake = () => {
+      clearTimeout(timer);
+      forget();
+      resolve(!signal?.aborted);
+    };
+    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
+    const forget = onAbort(signal, wake);
+  });
+}
+
+// Arguments. They are checked before anything is sent.
+
+/**
+ * Has the code with which a node would refuse the argument.
+ * @param {string} message
+ */
+function invalid(message) {
+  return new KvdError("invalid_request", message, 400, "not_applied");
 }
 
 /**
@@ -370,6 +620,8 @@ function only(options, ...names) {
   if (typeof options !== "object" || options === null || Object.keys(options).some(name => !names.includes(name))) {
     throw new TypeError(`the options must be an object with no other names than ${names.join(", ")}`);
   }
+  const { signal } = /** @type {{signal?: unknown}} */ (options);
+  if (signal && !(signal instanceof AbortSignal)) throw new TypeError("the signal must be an AbortSignal");
   return options;
 }
 
@@ -401,12 +653,120 @@ function checkUrls(urls) {
 }
 
 /**
- * Refuses values that fetch would convert to other bytes.
- * @param {Value} value
+ * In a key that is not UTF-8, the lone surrogates of `keyText` stand for bytes.
+ * @param {unknown} prefix @returns {Uint8Array}
  */
-function checked(value) {
-  if (value instanceof Uint8Array || (typeof value === "string" && !/\p{Surrogate}/u.test(value))) return value;
+function prefixBytes(prefix, name = "prefix") {
+  if (prefix === undefined || ["object", "function"].includes(typeof prefix)) {
+    throw new TypeError(`the argument '${name}' must be a string, not ${prefix ? "an object" : prefix}`);
+  }
+  return Buffer.concat(String(prefix).split(/([\udc80-\udcff])/u)
+    .map((text, at) => at % 2 ? Uint8Array.of(text.charCodeAt(0) - 0xdc00) : valueBytes(text)));
+}
+
+/** @param {unknown} key */
+function keyBytes(key) {
+  const bytes = prefixBytes(key, "key");
+  if (bytes.length === 0) throw invalid("a key must not be empty");
+  if (bytes.length <= KEY_BYTES) return bytes;
+  throw new KvdError("too_large", `a key has at most ${KEY_BYTES} bytes`, 413, "not_applied");
+}
+
+/**
+ * Refuses values that would be converted to other bytes. It copies the value, so that each attempt sends the same.
+ * @param {unknown} value @returns {Uint8Array}
+ */
+function valueBytes(value) {
+  const isText = typeof value === "string" && !/\p{Surrogate}/u.test(value);
+  if (isText || value instanceof Uint8Array) return Buffer.from(value);
   throw new TypeError("a value must be a Uint8Array, or a string without lone surrogates");
+}
+
+/** @param {string} name @param {unknown} number */
+function amount(name, number) {
+  if (number === undefined || typeof number === "object") {
+    throw new TypeError(`the argument '${name}' must be an integer, not ${number ? "an object" : number}`);
+  }
+  const text = String(number);
+  if (/^[-+]?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return text;
+  throw invalid(`'${name}' must be an integer of 64 bits, not ${text}`);
+}
+
+/** @param {string} name @param {unknown} ms @param {number} least */
+function milliseconds(name, ms, least, most = Infinity) {
+  if (typeof ms !== "object" && Number(ms) >= least && Number(ms) <= most) return Number(ms);
+  throw invalid(`'${name}' must be from ${least} to ${most} milliseconds, not ${ms}`);
+}
+
+/** @param {unknown} ttlMs */
+function ttlOf(ttlMs) {
+  return ttlMs === undefined ? null : duration(milliseconds("ttlMs", ttlMs, 0.001, 36_500 * DAY_MS));
+}
+
+/** @param {unknown} revision */
+function checkedRevision(revision) {
+  if (typeof revision === "string" && /^[!#-~]+$/.test(revision)) return revision;
+  throw invalid("a revision must be the text that put returns, or the field revision of a record");
+}
+
+/** @param {unknown} lease */
+function checkedLease(lease) {
+  if (typeof lease === "string" && /^[0-9a-f]{16}$/i.test(lease)) return lease;
+  throw invalid("'lease' must be the field id of a lease");
+}
+
+let hasWarned = false;
+
+/** @param {Record<string, unknown>} operation */
+function encodeOperation(operation) {
+  const { op, ttlMs, ...fields } = operation;
+  checkDefined(operation, "ttl", "ttlMs", "print_old", ...op === "add" ? [] : ["value"]);
+  const own = FIELDS.get(String(op));
+  if (!own) throw invalid(`an operation must be an object whose op is one of ${[...FIELDS.keys()].join(", ")}`);
+  const known = [...COMMON_FIELDS, ...own];
+  const unknown = Object.keys(operation).find(name => operation[name] !== undefined && !known.includes(name));
+  if (unknown) throw invalid(`the operation ${op} has no field '${unknown}', but ${known.join(", ")}`);
+  /** @param {unknown} data */
+  const isEncoded = data => data?.constructor === Object;
+  if (!isEncoded(fields.key)) fields.key = field(keyBytes(fields.key ?? ""));
+  if (op === "put" && !isEncoded(fields.value)) {
+    if (typeof fields.value !== "string" && !(fields.value instanceof Uint8Array)) {
+      throw invalid("the value of a put must be a string or a Uint8Array");
+    }
+    fields.value = field(valueBytes(fields.value));
+  }
+  for (const name of op === "add" ? ["value", "min", "max"] : []) {
+    if (name in fields) fields[name] = amount(name, fields[name]);
+  }
+  if (fields.ttl !== undefined && (ttlMs !== undefined || typeof fields.ttl !== "string")) {
+    throw invalid('an operation takes either a number as ttlMs, or a text such as "30s" as ttl');
+  }
+  if (ttlMs !== undefined) fields.ttl = ttlOf(ttlMs);
+  if ("lease" in fields) checkedLease(fields.lease);
+  if ("if_version" in fields) checkedRevision(fields.if_version);
+  if (!hasWarned && (fields.if_absent === false || fields.if_present === false)) {
+    hasWarned = true;
+    emitWarning("if_absent: false and if_present: false mean no condition, not the opposite one");
+  }
+  return { op, ...fields };
+}
+
+// Documents
+
+/** @param {Reply} reply */
+function errorOf(reply) {
+  try {
+    const [failure] = documentsOf(reply);
+    if (failure.schema === "kvd.error/1") {
+      // The advice for other failures is about retries, which the client has made already.
+      const advice = [400, 413].includes(reply.status) && failure.advice ? `: ${failure.advice}` : "";
+      return new KvdError(failure.error, failure.message + advice, reply.status, failure.outcome);
+    }
+  } catch {
+    // The body is not JSON.
+  }
+  // A proxy has answered, perhaps after it passed the request on.
+  return new KvdError("http_error", `status ${reply.status}`, reply.status, reply.status >= 500 ? "unknown" : null);
 }
 
 /** @param {unknown} error @param {number[]} statuses */
@@ -429,18 +789,21 @@ function documentsOf(reply) {
   return utf8.decode(reply.body).split("\n").filter(Boolean).map(line => JSON.parse(line));
 }
 
-/** @param {Reply} reply */
-function recordsOf(reply) {
-  return documentsOf(reply).map(line => new KvdRecord(keyOf(line.key), bytes(line.value), line.revision));
+/** @param {{key: Encoded, value: Encoded, revision: string, lease?: string}} line */
+function recordOf(line) {
+  return new KvdRecord(keyText(bytesOf(line.key)), bytesOf(line.value), line.revision, line.lease);
 }
 
 /**
- * In a key that is not UTF-8, each byte above 127 becomes a lone surrogate, which `encode` turns back into that byte.
- * @param {{utf8: string} | {base64: string}} field
+ * In a key that is not UTF-8, each byte above 127 becomes a lone surrogate.
+ * @param {Uint8Array} key
  */
-function keyOf(field) {
-  if ("utf8" in field) return field.utf8;
-  return String.fromCharCode(...Array.from(bytes(field), byte => byte < 128 ? byte : 0xdc00 + byte));
+function keyText(key) {
+  try {
+    return utf8.decode(key);
+  } catch {
+    return String.fromCharCode(...Array.from(key, byte => byte < 128 ? byte : 0xdc00 + byte));
+  }
 }
 
 /**
@@ -448,47 +811,20 @@ function keyOf(field) {
  * @param {Reply} reply
  */
 function revisionOf(reply) {
-  return (reply.headers.get("ETag") ?? "").split('"')[1];
+  return (reply.headers.etag ?? "").split('"')[1];
 }
 
-/** @param {{utf8: string} | {base64: string}} field */
-function bytes(field) {
-  if ("utf8" in field) return new TextEncoder().encode(field.utf8);
-  return Uint8Array.from(atob(field.base64), character => character.charCodeAt(0));
+/** @param {Encoded} encoded */
+function bytesOf(encoded) {
+  return new Uint8Array("utf8" in encoded ? Buffer.from(encoded.utf8) : Buffer.from(encoded.base64, "base64"));
 }
 
-/** @param {Query} query */
-function encode(query) {
-  const given = Object.entries(query).filter(([name, value]) => {
-    if (value !== null && value !== undefined) return true;
-    if (REQUIRED.includes(name)) throw new TypeError(`the argument '${name}' must not be ${value}`);
-    return false;
-  });
-  return given.map(([name, value]) => {
-    if (typeof value === "object") throw new TypeError(`the ${name} must not be an object`);
-    const escaped = String(value).replace(/([\udc80-\udcff])|[^\udc80-\udcff]+/gu,
-      (text, byte) => byte ? `%${(byte.charCodeAt(0) - 0xdc00).toString(16)}` : encodeURIComponent(text));
-    return `${name}=${escaped}`;
-  }).join("&");
+/** @param {Uint8Array} data */
+function field(data) {
+  return { base64: Buffer.from(data).toString("base64") };
 }
 
-/** @param {number} [ms] */
+/** @param {number} ms */
 function duration(ms) {
-  return ms === undefined ? null : `${Math.ceil(ms)}ms`;
-}
-
-/**
- * Resolves to false if the signal has ended the sleep.
- * @param {number} ms @param {AbortSignal} [signal]
- */
-function sleep(ms, signal) {
-  return new Promise(resolve => {
-    const wake = () => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", wake);
-      resolve(!signal?.aborted);
-    };
-    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
-    signal?.addEventListener("abort", wake);
-  });
+  return `${Math.ceil(ms)}ms`;
 }

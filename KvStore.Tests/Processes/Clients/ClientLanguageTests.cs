@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes.Clients;
 
 /// <summary>The clients for Python and Node on real nodes, and the same orders from C#.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class ClientLanguageTests
 {
     private const string WalRecords = "kvd_wal_batch_records_sum";
@@ -67,9 +68,24 @@ internal sealed class ClientLanguageTests
 
     [Test]
     public void A_scenario_passes_although_the_first_URL_is_dead(
-        [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
+        [Values("python3", "node")] string language, [Values("data", "locks", "leases", "stopping", "mistakes")] string scenario)
     {
         using var program = Run(language, scenario, $"{scenario}/{language}/", KvdBinary.FreePort());
+        OutputOf(program);
+    }
+
+    [Test]
+    public void Concurrent_and_cancelled_tasks_of_asyncio_leave_no_thread_or_socket()
+    {
+        using var program = Run("python3", "concurrency", "concurrency/", KvdBinary.FreePort());
+        OutputOf(program);
+        program.Error.ShouldBeEmpty();
+    }
+
+    [Test]
+    public void The_Python_examples_of_the_patterns_and_of_the_reference_work()
+    {
+        using var program = Run("python3", "examples", "shop/", _cluster.ApiPorts[0]);
         OutputOf(program);
     }
 

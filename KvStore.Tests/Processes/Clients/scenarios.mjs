@@ -80,7 +80,84 @@ async function locks() {
   assert.equal((await kv.get(`${key}runs`)).text, "1");
 }
 
+async function eventually(condition) {
+  while (!condition()) await new Promise(resolve => setTimeout(resolve, 20));
+}
+
+async function leases() {
+  const name = `${prefix}{l}`;
+  const keys = ["a", "b", "\udcff"].map(end => name + end);
+  const ended = await kv.grant(name, async ({ id, lost }) => {
+    await kv.put(keys[0], "a", { lease: id });
+    assert(await kv.compareAndSet(keys[1], null, "b", { lease: id }));
+    assert(await kv.batch([{ op: "put", key: keys[2], value: Uint8Array.of(255), lease: id }]));
+    const records = await kv.getMany(Array(300).fill([...keys, name]).flat());
+    assert.deepEqual(records.map(record => record && record.lease), Array(300).fill([id, id, id, null]).flat());
+    assert.deepEqual(records[2], await kv.get(keys[2]));
+    assert.deepEqual([records[2].key, records[2].value, await kv.getMany([])], [keys[2], Uint8Array.of(255), []]);
+    assert(await kv.batch([records[0].check, records[2].check, { op: "delete", key: keys[1] }]));
+    assert(!await kv.batch([records[0].check, records[1].check]));
+    await assert.rejects(once(lost, "abort", { signal: AbortSignal.timeout(3200) }));
+    assert.equal((await kv.get(keys[0])).lease, id);
+    return { id, lost };
+  }, { ttlMs: 3000 });
+  assert(ended.lost.aborted && (await kv.scan(name).next()).done);
+  await assert.rejects(kv.put(keys[0], "a", { lease: ended.id }), { code: "lease_gone", outcome: "not_applied" });
+
+  await kv.register(name, "v".repeat(2000), async registration => {
+    assert.deepEqual([(await kv.get(name)).text, registration.problem], ["v".repeat(2000), null]);
+    await assert.rejects(kv.register(name, "other", assert.fail, { ttlMs: 2000 }), { code: "condition_failed" });
+    await kv.put(name, "plain");
+    await eventually(() => registration.problem?.code === "condition_failed");
+    await assert.rejects(kv.register(name, "other", assert.fail), { message: /without a lease/ });
+    await kv.delete(name);
+    await eventually(() => registration.problem === null);
+    assert.equal((await kv.get(name)).value.length, 2000);
+  }, { ttlMs: 2000 });
+  assert.equal(await kv.get(name), null);
+}
+
+async function stopping() {
+  const key = `${prefix}lock`;
+  await kv.lock(key, async held => {
+    const stop = new AbortController();
+    const { signal } = stop;
+    const watch = kv.watch(prefix, { signal });
+    await watch.next();
+    const gets = Array.from({ length: 1000 }, () => kv.get(key, { signal }));
+    const calls = [watch.next(), kv.lock(key, assert.fail, { signal }), kv.register(key, "v", assert.fail, { signal })];
+    await gets[100];
+    stop.abort(new Error("stop"));
+    await Promise.all([...calls, gets[999]].map(call => assert.rejects(call, { message: "stop" })).concat(Promise.allSettled(gets)));
+    assert(!held.lost.aborted && await kv.batch([held.check]));
+  });
+  const all = await Promise.all(Array.from({ length: 1000 }, () => kv.get(key)));
+  assert(all.every(record => record === null));
+}
+
 async function mistakes() {
+  // Nothing listens there, so only the client can refuse these.
+  const offline = new Client([urls[0]], { timeoutMs: 60_000 });
+  const invalid = [
+    offline.get(""), offline.getMany(["k", ""]), offline.put("k", "v", { ttlMs: 0 }), offline.put("k", "v", { lease: "1" }),
+    offline.put("k", "v", { ttlMs: 5, lease: "0123456789abcdef" }), offline.compareAndSet("k", "1\r\nX: y", "v"),
+    offline.add("k", 1.5), offline.add("k", 1, { max: 2n ** 63n }), offline.lock("k", assert.fail, { ttlMs: 15 }),
+    offline.lock("k", assert.fail, { waitMs: NaN }), offline.batch([{ op: "putt", key: "k" }]),
+    offline.batch([{ op: "put", key: "k" }]), offline.batch([{ op: "delete", kye: "k" }]),
+    offline.batch([{ op: "put", key: "k", value: "v", ttl: 30 }]),
+  ];
+  await Promise.all(invalid.map(call => assert.rejects(call, { code: "invalid_request", outcome: "not_applied" })));
+  const mistyped = [
+    offline.lock("k"), offline.grant("k", { ttlMs: 3000 }), offline.register("k", assert.fail), offline.getMany("k"),
+    offline.put("k", "v", { lease: undefined }), offline.get("k", { signal: new AbortController() }),
+  ];
+  await Promise.all(mistyped.map(call => assert.rejects(call, TypeError)));
+  assert.throws(() => new Client(urls, { ca: "ca.pem" }), /not the name of a file/);
+  const warned = once(process, "warning");
+  assert(await kv.batch([{ op: "delete", key: `${prefix}none`, if_present: false }]));
+  assert.match((await warned)[0].message, /no condition/);
+  await assert.rejects(kv.batch(Array.from({ length: 20 }, (_, n) => ({ op: "delete", key: `k${n}` }))), /hash tag/);
+
   const key = `${prefix}k`;
   await kv.put(key, "1");
   const calls = [
@@ -114,12 +191,12 @@ async function outage() {
   await kv.lock(`${prefix}other`, () => impatient.lock(prefix, async held => {
     await ready();
     await assert.rejects(impatient.put(`${prefix}k`, "v"), { outcome: "unknown" });
+    if (!held.lost.aborted) await once(held.lost, "abort");
     start = performance.now();
     await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code: "connection_lost" });
-    if (!held.lost.aborted) await once(held.lost, "abort");
   }, { ttlMs: 3000 }));
-  // One attempt with the timeout of `kv`, to acquire or to release, would take 25 s.
-  assert(performance.now() - start < 20_000);
+  // The wait may take 1.5 s, and the releases 0.5 s and 2 s. The rest is for a busy machine.
+  assert(performance.now() - start < 6000);
 }
 
-await { orders, data, locks, mistakes, outage }[scenario]();
+await { orders, data, locks, leases, stopping, mistakes, outage }[scenario]();

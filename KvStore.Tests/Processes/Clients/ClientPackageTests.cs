@@ -1,0 +1,171 @@
+using System.Diagnostics;
+using KvStore.Protocol.Client;
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Systemd;
+using KvStore.Tests.Tidy;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Clients;
+
+/// <summary>The programs of docs/how-to/use-python-and-node.md, outside the sources, with the installed packages and a secured cluster.</summary>
+[Slow]
+internal sealed class ClientPackageTests
+{
+    /// <summary>Only Debian's Python has Debian's modules.</summary>
+    private const string Python = "/usr/bin/python3";
+
+    private const string Pip = $"{Python} -m pip install --quiet --no-index --no-build-isolation --root-user-action ignore";
+    private const string Tsc = "tsc --strict --module nodenext --target es2022";
+
+    private static readonly string s_version = typeof(KvClient).Assembly.GetName().Version!.ToString(3);
+    private static readonly string s_here = $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients";
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
+    private readonly HowTo _guide = new("use-python-and-node.md");
+    private KvdCluster _cluster = null!;
+
+    public enum Outage
+    {
+        None,
+        NodesHang,
+        NodesAreDown,
+    }
+
+    [OneTimeSetUp]
+    public void Install()
+    {
+        foreach (var tool in (string[])["npm", "tsc", "mypy", "git"])
+            if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
+        if (!Directory.Exists("/usr/lib/python3/dist-packages/uvicorn")) Assert.Ignore("'./build.sh test --slow' installs the modules of Python");
+        _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
+        foreach (var file in (string[])["example.py", "example.mjs", "service.py", "service.mts"])
+        {
+            var text = _cluster.ApiPorts.Index().Aggregate(
+                _guide[file], (changed, node) => changed.Replace($"host{node.Index + 1}:7402", $"127.0.0.1:{node.Item}"));
+            File.WriteAllText($"{_directory}/{file}", text);
+        }
+
+        // The repository has the working tree's files, which need not be committed.
+        Run($$"""
+            sudo() { "$@"; }; kvctl() { '{{KvdBinary.Ctl}}' --endpoints '{{_cluster.Nodes[0].LocalSocket}}' "$@"; }
+            {{new HowTo("secure.md")["credentials.sh"]}}
+            '{{SourceFiles.Root}}/packaging/build-clients.sh' .
+            {{Pip}} --target wheel ./kvd_client-{{s_version}}-py3-none-any.whl
+            echo '{}' > package.json
+            npm install --offline --no-audit --silent --cache npm-cache ./kvd-client-{{s_version}}.tgz
+            cp '{{s_here}}'/{mistyped.mts,service.d.ts} .
+            mv service.d.ts node.d.ts
+            {{Tsc}} node.d.ts service.mts mistyped.mts
+            git init --quiet repository; mkdir repository/packaging; cp -r '{{SourceFiles.Root}}/packaging/clients' repository/packaging
+            git -C repository add .; git -C repository -c user.name=test -c user.email=test@example.com commit --quiet -m clients
+            {{Pip}} --target git "git+file://$PWD/repository#subdirectory=packaging/clients"
+            """);
+    }
+
+    [TearDown]
+    public void Heal()
+    {
+        foreach (var node in _cluster.Nodes)
+        {
+            if (node.IsRunning) node.Signal(BackgroundProcess.SigCont);
+            else node.Start();
+        }
+    }
+
+    [OneTimeTearDown]
+    public void Delete()
+    {
+        _cluster?.Dispose();
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    [TestCase($"PYTHONPATH=wheel {Python} example.py")]
+    [TestCase($"PYTHONPATH=git {Python} example.py")]
+    [TestCase("node example.mjs")]
+    public void The_first_program_runs(string command)
+    {
+        Operate("put", "shop/news", "the end");
+        var output = Run(command);
+        output.ShouldStartWith("9\n");
+        output.ShouldContain("hello again");
+    }
+
+    [Test]
+    public void The_packages_have_the_version_of_the_release_and_types()
+    {
+        Run($$"""
+            PYTHONPATH=wheel {{Python}} -c 'import kvd; print(kvd.__version__)'
+            node --input-type module -e 'import { version } from "kvd-client"; console.log(version)'
+            node -p 'require("./node_modules/kvd-client/package.json").version'
+            """).ShouldBe($"{s_version}\n{s_version}\n{s_version}\n");
+        File.WriteAllText($"{_directory}/typed.py", "import kvd\nreveal_type(kvd.Client([]).lock('k').lost)\nkvd.Client([]).put('k', 5)\n");
+        var errors = Run($"! PYTHONPATH=wheel mypy --strict --cache-dir /dev/null typed.py");
+        errors.ShouldContain("threading.Event");
+        errors.ShouldContain("Found 1 error");
+    }
+
+    /// <summary>A busy machine only adds time, so the best of a few rounds counts.</summary>
+    [Test]
+    public async Task A_service_follows_its_configuration_leads_and_stops_within_a_second([Values] bool isPython, [Values] Outage outage)
+    {
+        var seconds = double.MaxValue;
+        for (var round = 0; round < 3 && seconds >= 1; round++) seconds = await SecondsToStopAsync(isPython, outage);
+        TestContext.Out.WriteLine($"{seconds:0.00} s");
+        seconds.ShouldBeLessThan(1);
+    }
+
+    /// <summary>One instance holds the lock, and another waits for it. Returns the time of the slower one.</summary>
+    private async Task<double> SecondsToStopAsync(bool isPython, Outage outage)
+    {
+        Heal();
+        Operate("delete", "shop/{billing}/leader");
+        var title = $"{Guid.NewGuid()}";
+        int[] ports = [KvdBinary.FreePort(), KvdBinary.FreePort()];
+        using var leader = Start(ports[0]).Prints("leading");
+        using var waiter = Start(ports[1]).Prints(isPython ? "Uvicorn running" : "[");
+        if (outage == Outage.None)
+        {
+            // A value that is not text must not end the watch for good.
+            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put shop/config/title -");
+            leader.Prints(isPython ? "UnicodeDecodeError" : "TypeError");
+            Operate("delete", "shop/config/title");
+        }
+
+        Operate("put", "shop/config/title", title);
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        foreach (var (service, port) in ((BackgroundProcess[])[leader, waiter]).Zip(ports))
+        {
+            if (!isPython) service.Prints(title);
+            else await Eventually.HoldsAsync(async () => (await http.GetStringAsync(new Uri($"http://127.0.0.1:{port}/config"))).Contains(title));
+        }
+
+        (waiter.Out + waiter.Error).ShouldNotContain("leading");
+        foreach (var node in outage == Outage.None ? [] : _cluster.Nodes)
+        {
+            if (outage == Outage.NodesHang) node.Signal(BackgroundProcess.SigStop);
+            else node.Kill();
+        }
+
+        var seconds = Math.Max(SecondsToStop(waiter), SecondsToStop(leader));
+        if (outage == Outage.None) Operate("scan", "shop/{billing}/leader").Out.ShouldBeEmpty("the leader has released its lock");
+        return seconds;
+
+        BackgroundProcess Start(int port) => new("sh", "-c",
+            $"cd {_directory}; PYTHONPATH=wheel exec " + (isPython ? $"{Python} -m uvicorn service:app --port {port}" : "node service.mjs"));
+    }
+
+    private static double SecondsToStop(BackgroundProcess service)
+    {
+        var watch = Stopwatch.StartNew();
+        service.Signal(BackgroundProcess.SigTerm);
+        var result = service.End();
+        result.ExitCode.ShouldBe(0, result.ToString());
+        result.ToString().ShouldNotContain("CancelledError");
+        return watch.Elapsed.TotalSeconds;
+    }
+
+    private ProcessResult Operate(params string[] words) => KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, words);
+
+    private string Run(string script) => new ProcessRunner("bash", ["-eo", "pipefail", "-c", script]) { Directory = _directory }.Output();
+}

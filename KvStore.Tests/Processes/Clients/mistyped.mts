@@ -1,0 +1,37 @@
+// ClientPackageTests compiles this. Each line after a directive must fail to compile.
+
+import { Client, type Operation } from "kvd-client";
+
+const kv = new Client(["http://127.0.0.1:7402"]);
+const record = await kv.get("k");
+const operations: Operation[] = [
+  { op: "put", key: "k", value: new Uint8Array(1), ttlMs: 5, if_absent: true },
+  { op: "put", key: "k", value: "v", lease: "0123456789abcdef" },
+  { op: "add", key: "k", value: -1n, min: 0 },
+  { op: "delete", key: "k", if_version: "1" },
+  // @ts-expect-error
+  { op: "putt", key: "k", value: "v" },
+  // @ts-expect-error
+  { op: "put", kye: "k", value: "v" },
+  // @ts-expect-error
+  { op: "put", key: "k" },
+  // @ts-expect-error
+  { op: "put", key: "k", value: 5 },
+  // @ts-expect-error
+  { op: "put", key: "k", value: "v", if_absnt: true },
+  // @ts-expect-error
+  { op: "put", key: "k", value: "v", if_absent: true, if_version: "1" },
+  // @ts-expect-error
+  { op: "put", key: "k", value: "v", ttl: "1s", lease: "0123456789abcdef" },
+  // @ts-expect-error
+  { op: "delete", key: "k", value: "v" },
+  // @ts-expect-error
+  { op: "check", key: "k" },
+  // @ts-expect-error
+  { op: "delete", key: "k", if_present: false },
+];
+const fence: bigint = await kv.lock("k", async held => await kv.batch([held.check, ...operations]) ? held.fence : 0n);
+// @ts-expect-error
+await kv.put("k", record.text);
+// @ts-expect-error
+await kv.put("k", `${fence}`, { ttl: 5 });

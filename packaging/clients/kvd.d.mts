@@ -1,0 +1,173 @@
+// The types of kvd.mjs. If you copy that file into a TypeScript project, put this one beside it.
+
+export const version: string;
+
+export type Value = string | Uint8Array;
+export type Amount = number | bigint;
+
+/** A key or a value as kvd's documents print it. */
+export type Encoded = { utf8: string } | { base64: string };
+
+/** An operation has at most one condition. All conditions refer to the state before the batch. */
+export type Condition =
+  | { if_version: string; if_absent?: never; if_present?: never }
+  | { if_absent: true; if_version?: never; if_present?: never }
+  | { if_present: true; if_version?: never; if_absent?: never };
+
+type AnyCondition = Condition | { if_version?: never; if_absent?: never; if_present?: never };
+
+/** `ttl` is a duration such as "30s". */
+type Expiry = { ttlMs?: number; ttl?: never } | { ttl?: string; ttlMs?: never };
+type Lifetime = (Expiry & { lease?: never }) | { lease: string; ttl?: never; ttlMs?: never };
+type Target = { key: string | Encoded; print_old?: boolean };
+
+/** In a union, TypeScript would accept the fields of the other members. */
+type Without<Name extends string> = { [name in Name]?: never };
+type KeyOnly = Target & Without<"value" | "ttl" | "ttlMs" | "lease" | "min" | "max">;
+
+export type Put = { op: "put"; value: Value | Encoded } & Target & Lifetime & AnyCondition & Without<"min" | "max">;
+export type Delete = { op: "delete" } & KeyOnly & AnyCondition;
+export type Check = { op: "check" } & KeyOnly & Condition;
+
+/** The amount is `value`, 1 by default. */
+export type Add = { op: "add"; value?: Amount | `${bigint}`; min?: Amount | `${bigint}`; max?: Amount | `${bigint}` }
+  & Target & Expiry & AnyCondition & Without<"lease">;
+
+export type Operation = Put | Delete | Add | Check;
+
+export interface ClientOptions {
+  /** The output of `kvctl token create`. */
+  token?: string;
+  /** The output of `kvctl cluster ca`. By default, the process's certificate authorities are trusted. */
+  ca?: Value;
+  /** A request tries the nodes in turn for so long, each for a third of that. The default is 15,000. */
+  timeoutMs?: number;
+}
+
+export interface Abortable {
+  /** The call then throws the signal's reason. An aborted write may still take effect. */
+  signal?: AbortSignal;
+}
+
+export interface PutOptions extends Abortable {
+  ttlMs?: number;
+  /** The id of the lease with which the record ends. */
+  lease?: string;
+}
+
+export interface AddOptions extends Abortable {
+  /** Null is no bound. */
+  min?: Amount | null;
+  max?: Amount | null;
+  /** Counts only if the call creates the counter. */
+  ttlMs?: number;
+}
+
+export interface LeaseOptions {
+  /** From 2,000. The default is 15,000. */
+  ttlMs?: number;
+  /** Ends the wait, and shortens the release. Pass it to your work, too. */
+  signal?: AbortSignal;
+}
+
+export interface LockOptions extends LeaseOptions {
+  /** An outage prolongs the wait by up to a second. 0 makes one request, with the usual timeout. */
+  waitMs?: number;
+}
+
+/** A lease that renews itself. */
+export interface Lease {
+  readonly id: string;
+  /** Stop working when this is aborted. */
+  readonly lost: AbortSignal;
+}
+
+/**
+ * A paused process runs on before it notices `lost`. So put `check` into each batch, and pass `fence` to other
+ * systems.
+ */
+export interface Lock extends Lease {
+  readonly fence: bigint;
+  readonly check: Check;
+}
+
+export interface Registration {
+  /** Says why the record may be missing. It is null after a check that has found it. */
+  readonly problem: KvdError | null;
+}
+
+/** A failed request. */
+export class KvdError extends Error {
+  constructor(code: string, message: string, status?: number, outcome?: "not_applied" | "unknown" | null);
+  code: string;
+  /** The HTTP status, or 0 without a response. */
+  status: number;
+  /** For a write, "unknown" means that it may have taken effect. */
+  outcome: "not_applied" | "unknown" | null;
+}
+
+export class KvdRecord {
+  constructor(key: string, value: Uint8Array, revision: string, lease?: string | null);
+  key: string;
+  value: Uint8Array;
+  revision: string;
+  /** The id of the lease with which the record ends. */
+  lease: string | null;
+  get text(): string;
+  /** An operation that fails its batch if the record has changed. */
+  get check(): Check;
+}
+
+/** Create one and share it. Writes are strong and apply at most once. Reads use a quorum. */
+export class Client {
+  constructor(urls: string[], options?: ClientOptions);
+
+  /** Returns null if the key has no record. */
+  get(key: string, options?: Abortable): Promise<KvdRecord | null>;
+
+  /** Returns a record or null for each key. Up to 1,000 keys with one {hash tag} are read at one moment. */
+  getMany(keys: readonly string[], options?: Abortable): Promise<(KvdRecord | null)[]>;
+
+  /** Returns the new revision. */
+  put(key: string, value: Value, options?: PutOptions): Promise<string>;
+
+  /** Puts the value only if the record has this revision. Null requires that the key has no record. */
+  compareAndSet(key: string, revision: string | null | undefined, value: Value, options?: PutOptions): Promise<boolean>;
+
+  /** Returns whether the key had a record. */
+  delete(key: string, options?: Abortable): Promise<boolean>;
+
+  /**
+   * Returns the counter's new value: a number, or from 2^53 on a BigInt. If that would be out of bounds, it changes
+   * nothing and returns null.
+   */
+  add(key: string, by?: Amount, options?: AddOptions): Promise<Amount | null>;
+
+  /** Applies operations atomically. Returns false, and changes nothing, if a condition or a bound fails. */
+  batch(operations: readonly Operation[], options?: Abortable): Promise<boolean>;
+
+  /** Yields the records with a prefix, in key order. */
+  scan(prefix: string, options?: Abortable): AsyncGenerator<KvdRecord, void>;
+
+  /** Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage. */
+  watch(prefix: string, options?: Abortable): AsyncGenerator<Map<string, KvdRecord>, void>;
+
+  /**
+   * Acquires a lock, runs the work, releases the lock, and returns the work's result.
+   * Throws "condition_failed" if the lock is still held after `waitMs`.
+   */
+  lock<T>(key: string, work: (held: Lock) => T | Promise<T>, options?: LockOptions): Promise<T>;
+
+  /** Runs the work with a lease. Its records need the {hash tag} of its name, and end with it. */
+  grant<T>(name: string, work: (lease: Lease) => T | Promise<T>, options?: LeaseOptions): Promise<T>;
+
+  /**
+   * Keeps a record while the work runs, and writes it again if it is lost. It replaces no other record: it waits for
+   * twice the time to live until another client's record expires, and then throws "condition_failed".
+   */
+  register<T>(
+    key: string, value: Value, work: (registration: Registration) => T | Promise<T>, options?: LeaseOptions,
+  ): Promise<T>;
+}
+
+export {};
