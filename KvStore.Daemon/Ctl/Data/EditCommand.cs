@@ -62,6 +62,12 @@ internal sealed class EditCommand : CtlCommand
         {
             return ExitCode.BySignal(ProcessSyscalls.SigHup);
         }
+        catch (EditorException failure) when (failure.Signal is ProcessSyscalls.SigHup or ProcessSyscalls.SigTerm)
+        {
+            // A signal to the process group may end the editor before kvctl's own handler runs.
+            context.Say($"kvctl: {RawArguments.Printable(failure.Message)}");
+            return failure.Signal == ProcessSyscalls.SigHup ? ExitCode.BySignal(failure.Signal) : ExitCode.Interrupted;
+        }
 
         var result = PlanDocument.Of(plan, isPlan: false);
         context.Print(result.Json(), result.Changes.Count == 0 ? "Nothing was changed.\n" : result.ChangesText);
@@ -94,12 +100,7 @@ internal sealed class EditCommand : CtlCommand
         var start = time.GetTimestamp();
         var exit = await editor.RunAsync(file.Location, context.Interrupted);
         var isImmediate = time.GetElapsedTime(start) < s_immediateReturn;
-        if (!exit.IsSuccess)
-        {
-            throw new IOException(
-                $"the editor '{editor.Command}' has failed with status {exit.Code}, so nothing was changed. "
-                + "EDITOR names another one");
-        }
+        if (!exit.IsSuccess) throw new EditorException(editor, exit);
 
         var edited = file.Read();
         if (isImmediate && value.Span.SequenceEqual(edited))

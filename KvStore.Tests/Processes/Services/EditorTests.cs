@@ -50,12 +50,17 @@ internal sealed class EditorTests : ServiceFixture
         if (message is not null) edit.Error.ShouldContain($"{message} {_temporary}");
     }
 
-    /// <summary>The shell around the editor ends first, and a moment later kvctl gets its signal.</summary>
-    [Test]
-    public void A_hangup_counts_although_the_editor_has_died_of_it_first()
+    /// <summary>The exit status must not depend on which process of the group handles the signal first.</summary>
+    [TestCase("HUP", 128 + SigHup)]
+    [TestCase("TERM", 130)]
+    public void A_signal_ends_kvctl_in_the_same_way_if_it_reaches_the_editor_first(string signal, int status)
     {
-        using var edit = Edit("(while kill -0 $PPID; do :; done 2> /dev/null; kill -HUP 0) & kill -HUP $$");
-        edit.End().ExitCode.ShouldBe(128 + SigHup);
+        foreach (var target in (string[])["$$", "0"])
+        {
+            using var edit = Edit($"kill -{signal} {target}");
+            (edit.End().ExitCode, ValueOf(Key)).ShouldBe((status, "old"));
+            Directory.GetDirectories(_temporary).ShouldBeEmpty();
+        }
     }
 
     [TestCase(SigHup)]

@@ -40,10 +40,6 @@ internal sealed record Editor(string Command)
             () => AwaitExit(shell), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         await Task.WhenAny(ended.WaitAsync(cancellation));
         await Task.WhenAny(ended.WaitAsync(s_rescueTime, CancellationToken.None));
-
-        // A signal to the process group may end the editor before kvctl's own handler has run.
-        if (ended.IsCompleted && (await ended).Code - ExitCode.BySignal(0) is SigHup or SigTerm)
-            await Task.Delay(s_rescueTime, cancellation);
         cancellation.ThrowIfCancellationRequested();
         return await ended;
     }
