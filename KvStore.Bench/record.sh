@@ -29,12 +29,15 @@ if [[ $(version etcd --version 2> /dev/null) != 3.5.* ]]; then
 fi
 
 mapfile -t runs < <(sed -nE 's|^\./build\.sh bench (.*) # ([a-z]+\.jsonl)$|\2 \1|p' docs/explanation/performance.md)
+failed=()
 for run in "${runs[@]}"; do
   read -ra words <<< "$run"
   echo "== $run"
   file=$results/${words[0]}
   # `http` ends with 1 if it misses a goal. It writes its file only after a complete run.
-  "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]
+  if "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]; then continue; fi
+  rm -f "$file"
+  failed+=("${words[0]}")
 done
 
 processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
@@ -43,3 +46,7 @@ if grep -qw hypervisor /proc/cpuinfo; then machine="virtual machine"; fi
 echo "Measured beside etcd $(version etcd --version) and Redis $(version redis-server --version)," \
   "on one $machine with $(nproc) cores ($processor)." > "$results/machine.txt"
 cp "$results"/* KvStore.Bench/Results
+if [[ ${#failed[@]} != 0 ]]; then
+  echo "record.sh: these files keep their old results, because their benchmarks have failed: ${failed[*]}" >&2
+  exit 1
+fi
