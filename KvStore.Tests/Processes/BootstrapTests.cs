@@ -166,7 +166,7 @@ public sealed class BootstrapTests
     [Test]
     public void Membership_commands_need_the_local_socket() => WithNodes(nodes =>
     {
-        var refused = KvdCluster.Within(20, () => Kvctl.Run(nodes[0].Endpoint, "cluster", "init"), r => r.ExitCode != ExitCode.Unreachable);
+        var refused = Kvctl.Run(nodes[0].Endpoint, "cluster", "init");
         refused.ExitCode.ShouldBe(ExitCode.Unauthorized, refused.Error);
         refused.Error.ShouldContain($"add sudo and --endpoints {nodes[0].LocalSocket}");
         Kvctl.Run(nodes[0].Endpoint, "cluster", "join", $"kvd-join:{nodes[1].Endpoint}/{new string('0', 44)}").ExitCode.ShouldBe(ExitCode.Unauthorized);
@@ -190,7 +190,6 @@ public sealed class BootstrapTests
     [Test]
     public void Clients_that_connected_before_the_bootstrap_receive_the_topology() => WithNodes(nodes =>
     {
-        KvdCluster.Within(20, () => Kvctl.Run(nodes[0].Endpoint, "cluster", "status"), r => r.ExitCode != ExitCode.Unreachable);
         var client = KvClient.ConnectAsync(new KvClientOptions { Endpoints = [nodes[0].Endpoint] }).GetAwaiter().GetResult();
         client.KnownTopology.ShouldBeNull();
         KvdCluster.Form([.. nodes.Select(node => node.LocalSocket)], 16);
@@ -218,6 +217,7 @@ public sealed class BootstrapTests
         try
         {
             foreach (var node in nodes) node.Start();
+            foreach (var node in nodes) node.WaitUntilListening();
             run(nodes);
         }
         finally

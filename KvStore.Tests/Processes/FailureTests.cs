@@ -57,7 +57,7 @@ internal sealed class FailureTests
         if (startsFirst)
         {
             copy.Start();
-            KvdCluster.Within(30, () => copy.Log, log => log.Contains("listens on", StringComparison.Ordinal));
+            copy.WaitUntilListening();
 
             // n1 dials the others. They dial n3, at the address of the original.
             if (name == "n1")

@@ -15,6 +15,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     private readonly StringBuilder _log = new();
     private Process? _process;
+    private int _logOfEarlierStarts;
 
     public string Name { get; } = name;
 
@@ -82,6 +83,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         foreach (var (variable, value) in environment) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
+        _logOfEarlierStarts = Log.Length;
         _process = Process.Start(start)!;
         Started[this] = TestContext.CurrentContext.Test.ID;
         _process.OutputDataReceived += (_, line) => Append(line.Data);
@@ -89,6 +91,10 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
     }
+
+    /// <summary><see cref="Start"/> returns at once. Call this before a command that is not repeated.</summary>
+    public void WaitUntilListening() =>
+        KvdCluster.Within(60, () => Log[_logOfEarlierStarts..], log => log.Contains(" listens on ", StringComparison.Ordinal));
 
     /// <summary>Copies the data directory, except the socket and the lock file, which a process may hold.</summary>
     public void CopyDataTo(string directory)

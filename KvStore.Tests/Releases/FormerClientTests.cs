@@ -57,7 +57,7 @@ public sealed class FormerClientTests
         try
         {
             foreach (var node in nodes) node.Start();
-            await Eventually.HoldsAsync(() => nodes.All(node => node.Log.Contains("listens on", StringComparison.Ordinal)), TimeSpan.FromSeconds(60));
+            foreach (var node in nodes) node.WaitUntilListening();
             await FormAndAskAsync([.. nodes.Select(node => node.Endpoint)]);
         }
         finally

@@ -126,7 +126,7 @@ internal sealed class InitWithNodesTests : IDisposable
         var node = new KvdProcess(name, _directory, KvdCluster.PatientNodes);
         _nodes.Add(node);
         node.Start();
-        Eventually.Holds(() => node.Log.Contains(" listens on ", StringComparison.Ordinal));
+        node.WaitUntilListening();
         return node;
     }
 }
