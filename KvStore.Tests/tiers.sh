@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Runs a tier of tests in two groups, and sums up their results. build.sh sources it.
 
-# run_group FOLDER NAME FILTER [arguments]: runs the tests that match, and leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
+# run_group FOLDER NAME WORKERS FILTER [arguments]: runs the tests that match.
+# It leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
 run_group() {
-  local results=$1/$2 filter=$3
-  shift 3
-  echo "<RunSettings><NUnit><TestOutputXml>$results</TestOutputXml></NUnit></RunSettings>" > "$results.runsettings"
+  local results=$1/$2 filter=$4
+  local settings="<TestOutputXml>$results</TestOutputXml><NumberOfTestWorkers>$3</NumberOfTestWorkers>"
+  shift 4
+  echo "<RunSettings><NUnit>$settings</NUnit></RunSettings>" > "$results.runsettings"
   # Status 8 means that no test matched, which a filter may cause in one of the groups.
   KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
     --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
@@ -66,10 +68,11 @@ count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in 
 
 # Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
-  local tier='TestCategory!=Slow' filter='' arguments=()
+  local tier='TestCategory!=Slow' workers=3 filter='' arguments=()
   while [[ $# != 0 ]]; do
     case $1 in
-      --slow) tier='TestCategory=Slow' ;;
+      # Several slow fixtures wait for minutes, and use hardly any CPU meanwhile.
+      --slow) tier='TestCategory=Slow' workers=4 ;;
       --filter=*) filter=${1#*=} ;;
       --filter)
         if [[ $# == 1 ]]; then usage >&2; exit 2; fi
@@ -90,7 +93,7 @@ run_tests() {
   # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
   # may drop a filter of names that selects very many tests, and then runs all of them.
   # The in-memory tests need neither out/kvd nor a quiet machine. So they get the CPU time that the rest leaves.
-  at_idle_priority run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
+  at_idle_priority run_group "$results" in-memory 3 "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
   in_memory=$!
   # A background job does not see Ctrl-C.
   # shellcheck disable=SC2064
@@ -99,7 +102,7 @@ run_tests() {
   RunAnalyzers=false phase "compiling to native code" build_if_older
   # At normal priority, they would disturb the real-time tests.
   can_lower_priority || wait "$in_memory" || status=$?
-  run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  run_group "$results" real-time "$workers" "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
   if can_lower_priority; then
     # On a busy machine, idle priority would starve them. .NET gives it to each new thread again, so this repeats.
     while [[ -n $(jobs -rp) ]]; do

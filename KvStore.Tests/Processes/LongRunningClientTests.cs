@@ -1,12 +1,15 @@
 using KvStore.Daemon.Config;
+using KvStore.Tests.Processes.Services;
 using KvStore.Tests.Releases;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Processes.Services;
+namespace KvStore.Tests.Processes;
 
 /// <summary>Through each operation, each long-running client either follows the cluster or ends with an error.</summary>
 [Slow]
+[Parallelizable]
+[Order(1)]
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
 internal sealed class LongRunningClientTests : IDisposable
 {
@@ -48,7 +51,7 @@ internal sealed class LongRunningClientTests : IDisposable
     private RunningClients? _clients;
     private int _changes;
 
-    private static IEnumerable<string> Operations => s_table.Keys;
+    private static IEnumerable<string> Operations => s_table.Keys.Except(["upgrade"]);
 
     public void Dispose()
     {
@@ -56,10 +59,18 @@ internal sealed class LongRunningClientTests : IDisposable
         _cluster.Dispose();
     }
 
+    /// <summary>The build of the release would disturb parallel fixtures.</summary>
+    [Test]
+    [NonParallelizable]
+    public void All_clients_follow_an_upgrade()
+    {
+        _cluster.Nodes.ForEach(node => node.Program = new ReleaseBuild("8182635a").Program);
+        All_clients_follow_or_end("upgrade");
+    }
+
     [TestCaseSource(nameof(Operations))]
     public void All_clients_follow_or_end(string operation)
     {
-        if (operation == "upgrade") _cluster.Nodes.ForEach(node => node.Program = new ReleaseBuild("8182635a").Program);
         Start(0, 1, 2);
         var token = _cluster.Done("token", "create", "app").Out.Trim();
         _cluster.Done("put", RunningClients.Key, "first");
