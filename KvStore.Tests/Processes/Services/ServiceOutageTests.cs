@@ -30,9 +30,8 @@ internal sealed class ServiceOutageTests
         holder.Error.ShouldContain("was killed");
 
         foreach (var node in cluster.Nodes) node.Start();
-        waiter.End().Out.ShouldBe("started\n");
-        configured.End().Out.ShouldBe("started\n");
-        job.End().Out.ShouldBe("started\n");
+        foreach (var command in (BackgroundProcess[])[waiter, configured, job])
+            command.End().Out.ShouldBe("started\n", command.End().ToString());
         KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "scan", "web/", "--quorum").Out, found => found == "web/old\t1\nweb/young\t2\n");
         (old.IsRunning, young.IsRunning).ShouldBe((true, true));
 

@@ -74,11 +74,25 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
     {
         var (arguments, variables) = (Allocate(Arguments), Allocate(Variables));
         var pipeHandler = SetHandler(SigPipe, PipeSignal.WasIgnored ? IgnoreHandler : DefaultHandler);
-        _ = Execute([.. Executable, 0], arguments, variables);
-        var error = Marshal.GetLastPInvokeError();
+        var error = ExecuteDespiteOtherThreads(arguments, variables);
         _ = SetHandler(SigPipe, pipeHandler);
         foreach (var text in arguments.Concat(variables)) Marshal.FreeHGlobal(text);
         return error;
+    }
+
+    /// <summary>
+    /// During execve, Linux refuses to start threads. If the thread pool tries, it throws, and the runtime would abort
+    /// the process. So the failed thread waits until execve ends it.
+    /// </summary>
+    private int ExecuteDespiteOtherThreads(nint[] arguments, nint[] variables)
+    {
+        var executing = new Lock();
+        AppDomain.CurrentDomain.UnhandledException += (_, _) => executing.EnterScope().Dispose();
+        lock (executing)
+        {
+            _ = Execute([.. Executable, 0], arguments, variables);
+            return Marshal.GetLastPInvokeError();
+        }
     }
 
     /// <summary>Returns C strings, and the null pointer that ends their list.</summary>
