@@ -8,7 +8,7 @@ import * as https from "node:https";
 import { hostname } from "node:os";
 import { emitWarning } from "node:process";
 
-export const version = "0.4.0";
+export const version = "0.5.0";
 
 /** After these statuses, another node or a later attempt may succeed. 0 stands for no response. */
 const TRANSIENT = [0, 429, 502, 503, 504];

@@ -27,7 +27,7 @@ import warnings
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar, Union
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 __all__ = ["AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Client", "KvdError", "Lease", "Lock",
            "Record", "Registration"]
 
