@@ -89,8 +89,9 @@ need_slow_test_tools() {
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
-  for tool in hatchling pip fastapi uvicorn; do need_or_skip need_python_module "$tool"; done
+  for tool in hatchling pip fastapi uvicorn gevent; do need_or_skip need_python_module "$tool"; done
   need_or_skip need npm --no-install-recommends npm
+  need_or_skip need lintian --no-install-recommends lintian
   need_or_skip need_client_linters
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
