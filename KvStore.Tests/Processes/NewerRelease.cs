@@ -1,3 +1,5 @@
+using KvStore.Daemon;
+using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation.Planted;
 
 namespace KvStore.Tests.Processes;
@@ -8,7 +10,10 @@ namespace KvStore.Tests.Processes;
 /// </summary>
 internal sealed class NewerRelease : IDisposable
 {
-    public const string Version = "0.5.0";
+    public static readonly FeatureLevel Level =
+        new((byte)(FeatureLevel.Newest.Number + 1), $"0.{System.Version.Parse(BuildInfo.Version).Minor + 1}");
+
+    public static readonly string Version = $"{Level.Release}.0";
 
     /// <summary>Writes that contain this text are logged as the new kind of entry at any level, as if a developer had omitted the check.</summary>
     public const string Careless = "careless";
@@ -16,17 +21,18 @@ internal sealed class NewerRelease : IDisposable
     /// <summary>How older nodes name that entry.</summary>
     public const string Unknown = "log entry kind 99";
 
-    private const string AsksLevel = "Topology.Level.Number >= 5";
     private const string ProposeWrite = "header.Write(payload);";
     private const string AddHardState = "_buffer.AddHardState(replica.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));";
     private const string EncodeFormer = "if (!topology.Former.IsEmpty)";
     private const string DecodeFormer = "var former = fields.Read(FormerTag";
     private const string EncodeHeartbeat = "_heartbeat.Encode(_buffer);";
 
+    private static readonly string AsksLevel = $"Topology.Level.Number >= {Level.Number}";
+
     /// <summary>The edits that turn these sources into the newer release.</summary>
     public static readonly PlantedEdit[] Edits =
     [
-        new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(4, \"0.4\"),", "new(4, \"0.4\"), new(5, \"0.5\"),"),
+        new("KvStore.Protocol/Messages/FeatureLevel.cs", RowOf(FeatureLevel.Newest), RowOf(FeatureLevel.Newest) + RowOf(Level)),
 
         // Writes use another kind of log entry.
         new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite,
@@ -41,7 +47,7 @@ internal sealed class NewerRelease : IDisposable
 
         // The topology has another field.
         new("KvStore.Core/Ring/TopologyCodec.cs", EncodeFormer,
-            $"if (topology.Level.Number >= 5) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
+            $"if (topology.Level.Number >= {Level.Number}) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
         new("KvStore.Core/Ring/TopologyCodec.cs", DecodeFormer, $"_ = fields.Read(13, static (ref WireReader field) => field.ReadUInt8()); {DecodeFormer}"),
 
         // Heartbeats are longer. An older release takes them for garbage.
@@ -68,4 +74,6 @@ internal sealed class NewerRelease : IDisposable
     public string Program { get; }
 
     public void Dispose() => _sources.Dispose();
+
+    private static string RowOf(FeatureLevel level) => $"new({level.Number}, \"{level.Release}\"),";
 }

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -45,17 +46,19 @@ internal sealed class UpgradeTests
             var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
             news.Json.GetProperty("upgrade").GetString()
-                .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. A downgrade to 0.4 is possible for another 7 days.");
+                .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. "
+                    + $"A downgrade to {FeatureLevel.Newest.Release} is possible for another 7 days.");
             KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
             KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
-                status => status.Json.GetProperty("feature_level").GetInt32() == 5).Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
+                status => status.Json.GetProperty("feature_level").GetInt32() == NewerRelease.Level.Number)
+                .Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
             load.Advance(1000);
         }
 
         var last = cluster["n3"];
         last.Stop().ShouldBe(0);
         var before = FilesOf(last);
-        Refused(last).ShouldContain("the cluster needs a newer release: install kvd 0.5 or newer here");
+        Refused(last).ShouldContain($"the cluster needs a newer release: install kvd {NewerRelease.Level.Release} or newer here");
         FilesOf(last).ShouldBe(before, "the old release changes nothing");
         last.Program = _newer.Program;
         last.Start();
@@ -83,14 +86,14 @@ internal sealed class UpgradeTests
         // A disk image has none of the signs of a cloned directory.
         File.Delete(Path.Combine(old.DataDirectory, "origin"));
         File.SetLastWriteTimeUtc(Path.Combine(old.DataDirectory, "identity"), DateTime.UtcNow);
-        Refused(old).ShouldContain("n1 runs an older release than this cluster allows: install kvd 0.5 or newer there");
+        Refused(old).ShouldContain($"n1 runs an older release than this cluster allows: install kvd {NewerRelease.Level.Release} or newer there");
 
         // A new node with the old release is refused too.
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
         joining.Start();
         var invitation = KvdCluster.Retry(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
         KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
-            join => $"{join}".Contains("install kvd 0.5 or newer there", StringComparison.Ordinal));
+            join => $"{join}".Contains($"install kvd {NewerRelease.Level.Release} or newer there", StringComparison.Ordinal));
     }
 
     [Test]

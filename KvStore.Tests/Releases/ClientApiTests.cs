@@ -23,6 +23,10 @@ public sealed class ClientApiTests
     [TestCase("55d85306", "api-hosting.txt", 9)]
     [TestCase("55d85306", "api-core.txt", 3_800)]
     [TestCase("55d85306", "api-daemon.txt", 300)]
+    [TestCase("131f7b03", "api.txt", 2_850)]
+    [TestCase("131f7b03", "api-hosting.txt", 9)]
+    [TestCase("131f7b03", "api-core.txt", 3_800)]
+    [TestCase("131f7b03", "api-daemon.txt", 300)]
     public void Every_member_of_a_release_is_still_there(string release, string file, int atLeast)
     {
         var listed = File.ReadLines(Release.FileOf(release, file)).Where(line => line is [not '#', ..]).ToList();

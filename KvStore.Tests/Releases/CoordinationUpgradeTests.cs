@@ -60,7 +60,7 @@ internal sealed class CoordinationUpgradeTests
         last.Start();
         Eventually.Holds(() => !last.IsRunning, TimeSpan.FromSeconds(30));
         last.ExitCode.ShouldBe(70);
-        last.Log.ShouldContain("install kvd 0.4 or newer here");
+        last.Log.ShouldContain($"install kvd {FeatureLevel.Newest.Release} or newer here");
     }
 
     [Test]
@@ -108,7 +108,7 @@ internal sealed class CoordinationUpgradeTests
         {
             nodes[2].Program = _old.Program;
             foreach (var node in nodes) node.Start();
-            const string refusal = "n3 runs an older release than this cluster allows: install kvd 0.4 or newer there";
+            var refusal = $"n3 runs an older release than this cluster allows: install kvd {FeatureLevel.Newest.Release} or newer there";
             var invitation = KvdCluster.Retry(() => nodes[0].LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
             KvdCluster.Retry(() => nodes[1].LocalSocket, "cluster", "join", invitation);
             KvdCluster.Within(30, () => _old.Kvctl(nodes[2].LocalSocket, "cluster", "join", invitation, "--timeout", "3s"),
@@ -116,7 +116,7 @@ internal sealed class CoordinationUpgradeTests
 
             var init = Kvctl.Run(nodes[0].LocalSocket, "cluster", "init", "--nodes", string.Join(',', nodes.Select(node => node.Endpoint)));
             init.ExitCode.ShouldNotBe(0);
-            init.Error.ShouldContain("runs an older release than this cluster allows: install kvd 0.4 or newer there");
+            init.Error.ShouldContain($"runs an older release than this cluster allows: install kvd {FeatureLevel.Newest.Release} or newer there");
         }
         finally
         {

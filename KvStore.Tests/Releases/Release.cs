@@ -15,9 +15,9 @@ internal sealed class Release : IDisposable
 
     private static readonly string Folder = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases");
 
-    public Release(string commit)
+    public Release(string commit, string file = "data.tar.gz")
     {
-        using var archive = new GZipStream(File.OpenRead(Path.Combine(Folder, commit, "data.tar.gz")), CompressionMode.Decompress);
+        using var archive = new GZipStream(File.OpenRead(Path.Combine(Folder, commit, file)), CompressionMode.Decompress);
         TarFile.ExtractToDirectory(archive, Root, overwriteFiles: false);
     }
 
@@ -35,7 +35,10 @@ internal sealed class Release : IDisposable
     /// <summary>The releases that lack these, but whose directories today's build opens.</summary>
     public static IEnumerable<string> WithoutHistories => Compatible.Except(WithHistories);
 
-    /// <summary>Holds the directories n1, n2 and n3. n3 lags, and n1 and n2 were killed.</summary>
+    /// <summary>The releases that have sites.tar.gz, manual histories, remote copies, asyncio and TypeScript.</summary>
+    public static IEnumerable<string> WithSites => WithHistories.Where(commit => commit != "55d85306");
+
+    /// <summary>Holds the nodes' directories. In data.tar.gz, n3 lags, and n1 and n2 were killed.</summary>
     public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;
 
     /// <summary>What a quorum scan of that release showed.</summary>

@@ -1,3 +1,4 @@
+using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -18,6 +19,10 @@ internal sealed class RollingUpgradeTests
     {
         var released = new ReleaseBuild(commit);
         using var cluster = new KvdCluster(new ClusterOptions { Program = released.Program, Variables = SmallMemTables });
+        var isLevelKept = LevelOf(cluster) == FeatureLevel.Newest.Number;
+        var hasIncrements = Release.WithHistories.Contains(commit);
+        var backups = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
+        if (hasIncrements) released.Kvctl(cluster.Endpoints, "snapshot", "save", "--incremental", backups).ExitCode.ShouldBe(0);
         var written = new List<StoredValue>();
         await using (var load = await SteadyLoad.StartAsync(cluster))
         {
@@ -44,19 +49,47 @@ internal sealed class RollingUpgradeTests
         StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
 
-        // An upgrade records nothing unasked, because deleted values would stay readable.
         KvdCluster.Retry(() => cluster.Endpoints, "cluster", "finalize-upgrade");
+        KvdCluster.Within(60, () => LevelOf(cluster), level => level == FeatureLevel.Newest.Number);
+        if (hasIncrements) ContinueChain(cluster, backups, written);
         cluster.Done("delete", "step/00/b");
-        cluster.Operate("history", "show", "step/00/b").ExitCode.ShouldBe(2);
-        cluster.Operate("history", "list", "--json").Json.GetProperty("bytes").GetString().ShouldBe("0");
-        cluster.Operate("doctor").Out.ShouldContain("kvctl history enable --manual");
+        if (Release.WithSites.Contains(commit)) CheckManualHistory(cluster, changes: written.Count + 1);
+        else EnableManualHistory(cluster);
 
-        KvdCluster.Retry(() => cluster.Endpoints, "history", "enable", "--manual");
         cluster.Done("delete", "step/00/a");
         released.Kvctl(cluster.Endpoints, "cluster", "status", "--json").Json.GetProperty("nodes").GetArrayLength().ShouldBe(3);
         released.Kvctl(cluster.Endpoints, "put", "step/00/b", "old kvctl").ExitCode.ShouldBe(0);
         cluster.Done("rollback", "step/00/a");
         released.Kvctl(cluster.Endpoints, "get", "step/00/a", "--quorum").Out.Trim().Length.ShouldBe(120_000);
+        if (!isLevelKept) return;
+
+        // Without a new feature level, even a final upgrade allows a downgrade.
+        cluster.Restart(cluster["n3"], released.Program);
+        cluster.WaitUntilWritable();
+        await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
+    }
+
+    private static int LevelOf(KvdCluster cluster) =>
+        cluster.Operate("cluster", "status", "--json").Json.GetProperty("feature_level").GetInt32();
+
+    private static void ContinueChain(KvdCluster cluster, string backups, List<StoredValue> written)
+    {
+        cluster.Done("snapshot", "save", "--incremental", backups);
+        Directory.GetFiles(backups, "*.snapshot").ShouldHaveSingleItem();
+        StoredValue.Parse(cluster.OutputOf("snapshot", "export", backups, "step/")).ShouldBe(written);
+    }
+
+    /// <summary>The cluster began with this history, and both builds have added to it.</summary>
+    private static void CheckManualHistory(KvdCluster cluster, int changes) =>
+        cluster.OutputOf("history", "show", "--prefix", "step/", "--json").Split('\n').Length.ShouldBe(changes);
+
+    /// <summary>An upgrade records nothing unasked, because deleted values would stay readable.</summary>
+    private static void EnableManualHistory(KvdCluster cluster)
+    {
+        cluster.Operate("history", "show", "step/00/b").ExitCode.ShouldBe(2);
+        cluster.Operate("history", "list", "--json").Json.GetProperty("bytes").GetString().ShouldBe("0");
+        cluster.Operate("doctor").Out.ShouldContain("kvctl history enable --manual");
+        KvdCluster.Retry(() => cluster.Endpoints, "history", "enable", "--manual");
     }
 
     private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)

@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Core.Storage;
+using KvStore.Daemon.Backup;
+using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -47,7 +49,8 @@ internal sealed class StoredDataTests
             }
 
             KvdCluster.Retry(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
-            if (Release.WithHistories.Contains(commit)) CheckKeyHistories(release, nodes[2]);
+            if (Release.WithHistories.Contains(commit)) CheckHistory(release.PathOf("key-history.json"), "versioned/", nodes[2]);
+            if (Release.WithSites.Contains(commit)) CheckHistory(release.PathOf("manual-history.json"), "manual/", nodes[2]);
             if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
         }
         finally
@@ -80,14 +83,32 @@ internal sealed class StoredDataTests
     public void Each_restore_point_of_a_release_has_its_records(string commit)
     {
         using var release = new Release(commit);
-        var points = Directory.GetFiles(release.PathOf("points"));
-        points.Length.ShouldBe(3);
-        foreach (var point in points)
+        CheckRestorePoints(release, "backups");
+    }
+
+    /// <summary>The remote lacks only the last increment.</summary>
+    [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
+    [Slow]
+    public void The_remote_copy_of_a_release_is_continued(string commit)
+    {
+        if (!SystemTool.Exists("rclone")) Assert.Ignore("rclone is not installed");
+        using var release = new Release(commit);
+        var backups = release.PathOf("backups");
+        var state = CopyState.Read(backups).ShouldNotBeNull();
+        (state.Remote, state.Keep, state.HasFailed, state.LastFiles.Count).ShouldBe(("vault:", 7, false, 1));
+        state.CopiedMs.ShouldBePositive();
+
+        var copy = new ProcessRunner(KvdBinary.Ctl, "snapshot", "copy", "--track", "--keep", "7", backups, "vault:", "--json")
         {
-            var export = StorageCommandTests.Kvd("ctl", "snapshot", "export", release.PathOf("backups"), "--at", Path.GetFileName(point));
-            export.ExitCode.ShouldBe(0, export.ToString());
-            StoredValue.Parse(export.Out).ShouldBe(StoredValue.Parse(File.ReadAllText(point)));
-        }
+            Variables =
+            {
+                ["RCLONE_CONFIG"] = "/dev/null",
+                ["RCLONE_CONFIG_VAULT_TYPE"] = "alias",
+                ["RCLONE_CONFIG_VAULT_REMOTE"] = release.PathOf("remote"),
+            },
+        };
+        JsonElement.Parse(copy.Output()).GetProperty("files").GetInt32().ShouldBe(1);
+        CheckRestorePoints(release, "remote");
     }
 
     [TestCase("run --config /dev/null --listen 127.0.0.1:{0} --http 127.0.0.1:{1} --data-dir", "n1")]
@@ -106,17 +127,29 @@ internal sealed class StoredDataTests
         release.Fingerprint().ShouldBe(before);
     }
 
-    /// <summary>Each change still has every field that the release showed, and a rollback can use it.</summary>
-    private static void CheckKeyHistories(Release release, KvdProcess node)
+    private static void CheckRestorePoints(Release release, string directory)
     {
-        var recorded = File.ReadAllLines(release.PathOf("key-history.json"));
-        var shown = KvdCluster.Retry(() => node.Endpoint, "history", "show", "--prefix", "versioned/", "--json").Out.TrimEnd().Split('\n');
+        var points = Directory.GetFiles(release.PathOf("points"));
+        points.Length.ShouldBe(3);
+        foreach (var point in points)
+        {
+            var export = StorageCommandTests.Kvd("ctl", "snapshot", "export", release.PathOf(directory), "--at", Path.GetFileName(point));
+            export.ExitCode.ShouldBe(0, export.ToString());
+            StoredValue.Parse(export.Out).ShouldBe(StoredValue.Parse(File.ReadAllText(point)));
+        }
+    }
+
+    /// <summary>Each change still has every field that the release showed, and a rollback can use it.</summary>
+    private static void CheckHistory(string file, string prefix, KvdProcess node)
+    {
+        var recorded = File.ReadAllLines(file);
+        var shown = KvdCluster.Retry(() => node.Endpoint, "history", "show", "--prefix", prefix, "--json").Out.TrimEnd().Split('\n');
         shown.Length.ShouldBe(recorded.Length);
         foreach (var (then, now) in recorded.Zip(shown)) FieldsOf(then).Except(FieldsOf(now)).ShouldBeEmpty();
         foreach (var place in (string[])["tables", "log"])
         {
-            KvdCluster.Retry(() => node.Endpoint, "rollback", $"versioned/{place}/deleted");
-            Kvctl.Run(node.Endpoint, "get", $"versioned/{place}/deleted", "--quorum").Out.ShouldBe("first\n");
+            KvdCluster.Retry(() => node.Endpoint, "rollback", $"{prefix}{place}/deleted");
+            Kvctl.Run(node.Endpoint, "get", $"{prefix}{place}/deleted", "--quorum").Out.ShouldBe("first\n");
         }
 
         static IEnumerable<string> FieldsOf(string line) => JsonElement.Parse(line).EnumerateObject().Select(field => $"{field}");

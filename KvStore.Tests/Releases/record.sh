@@ -1,20 +1,28 @@
 #!/usr/bin/env bash
 # Records what a release stores and offers, for the tests in this folder (docs/reference/compatibility.md).
-# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (17400) on.
-# It needs curl, git and jq.
+# usage: record.sh COMMIT KVD    KVD is the build of COMMIT.
+# It needs curl, git, iproute2, jq, rclone and user namespaces.
 set -euo pipefail
+
+# In namespaces of their own, the nodes find their ports free, and store no name or boot id of this host.
+if [[ $1 != --inside ]]; then exec unshare --map-root-user --net --uts --mount "$0" --inside "$@"; fi
+shift
 
 target=$(realpath "$(dirname "$0")")/$1
 kvd=$(realpath "$2")
-port=${3:-17400}
+port=17400
 work=$(mktemp -d)
 mkdir -p "$target"
-for file in KvStore.Tests/Processes/Clients/scenarios.{py,mjs}; do
+for file in KvStore.Tests/Processes/Clients/{scenarios.{py,mjs},examples.py}; do
   git -C "$target" show "$1:$file" > "$target/${file##*/}"
 done
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
+ip link set lo up
+hostname localhost
+cat /proc/sys/kernel/random/uuid > boot_id
+mount --bind boot_id /proc/sys/kernel/random/boot_id
 
 # Small sizes, so that a few megabytes cause flushes, compactions and recycled segments.
 export KVD_STORAGE__MEMTABLE=1MiB KVD_STORAGE__WAL_SEGMENT=1MiB KVD_STORAGE__WAL_RETENTION=2MiB KVD_REPLICATION__TIMEOUT=3s
@@ -54,14 +62,23 @@ stop() {
   unset "pids[$1]"
 }
 
+# form SIZE
 form() {
-  await test -S n1/kvd.sock -a -S n2/kvd.sock -a -S n3/kvd.sock
   local invitation node
-  invitation=$(ctl cluster init --secured --partitions 16 --json | jq -r .invitation)
-  for node in 2 3; do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
+  for node in $(seq "$1"); do await test -S "n$node/kvd.sock"; done
+  invitation=$(ctl cluster init --size "$1" --secured --partitions 16 --json | jq -r .invitation)
+  for node in $(seq 2 "$1"); do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
   await ctl cluster status
   ctl token create anybody > /dev/null
   ctl token create tables --prefix tables/ > token.txt
+  # By default, the manual changes would expire after a week.
+  ctl history enable --manual --for 800000h > /dev/null
+}
+
+# pack ARCHIVE FILE...: the content of the excluded files means nothing.
+pack() {
+  tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} \
+    -c "${@:2}" | gzip -9n > "$target/$1"
 }
 
 # The key "a" gets the etcd revisions 2 to 4, and the history is compacted at 3.
@@ -89,6 +106,21 @@ write_key_history() {
   put "versioned/$1/purged" secret
   put "versioned/$1/purged" public
   ctl history purge "versioned/$1/purged" > /dev/null
+}
+
+# write_manual_history NAME: a manual deletion of a program's record, and a sync with a message.
+write_manual_history() {
+  KVCTL_MANUAL=false put "manual/$1/deleted" first
+  ctl delete --strong "manual/$1/deleted" > /dev/null
+  put "manual/$1/synced/key" first
+  mkdir -p synced
+  printf second > synced/key
+  ctl sync synced "manual/$1/synced/" --message "a note in $1" > /dev/null
+}
+
+copy_backups() {
+  RCLONE_CONFIG=/dev/null RCLONE_CONFIG_VAULT_TYPE=alias RCLONE_CONFIG_VAULT_REMOTE=$work/remote \
+    ctl snapshot copy --track --keep 7 backups vault: > /dev/null
 }
 
 # Adds a restore point to the chain in "backups", and notes its time and its records.
@@ -171,8 +203,28 @@ surface() {
   done
 }
 
+repair_n6() { ctl cluster repair && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'; }
+
+# A second cluster has two teams in two zones, of which one is preferred. n6 is absent, and its replicas are stale.
+record_sites() {
+  local node prefix port=17500
+  rm -r n1 n2 n3
+  for node in 1 2 3 4; do KVD_NODE__ZONE=berlin start "$node"; done
+  for node in 5 6; do KVD_NODE__ZONE=paris start "$node"; done
+  form 6
+  ctl cluster rebalance --prefer-zone berlin --regroup > /dev/null
+  for prefix in a b c; do write_all "$prefix"; done
+  stop 6 KILL
+  await repair_n6
+  for prefix in a b c; do change_all "$prefix"; done
+  ctl scan --quorum --json > records.jsonl
+  ctl cluster ring --json > ring.json
+  for node in 1 2 3 4 5; do stop "$node" KILL; done
+  pack sites.tar.gz n{1..6} records.jsonl ring.json
+}
+
 for node in 1 2 3; do start "$node"; done
-form
+form 3
 
 # These records end up in tables. n3 misses so much that it needs snapshots.
 write_history
@@ -183,6 +235,7 @@ put versioned/tables/baseline first
 put versioned/log/baseline first
 ctl history enable versioned/ --for 800000h > /dev/null
 write_key_history tables
+write_manual_history tables
 save_increment
 stop 3 TERM
 fill 1 12
@@ -192,6 +245,8 @@ start 3
 await ctl cluster status
 fill 25 30
 save_increment
+# The remote never gets the third restore point.
+copy_backups
 surface > surface.txt
 
 # These are only in the logs, and n3 never gets them.
@@ -200,8 +255,10 @@ write_all log
 change_all changed-in-log
 change_all log
 write_key_history log
+write_manual_history log
 save_increment
 ctl history show --prefix versioned/ --json > key-history.json
+ctl history show --prefix manual/ --json > manual-history.json
 ctl scan --quorum --json > records.jsonl
 ctl snapshot save saved.snapshot > /dev/null
 cp saved.snapshot "$target/saved.snapshot"
@@ -219,7 +276,6 @@ stop 1 KILL
 "$kvd" storage inspect n1 --json | jq -r 'paths | select(last | type == "string") | "storage " + (map(if type == "number" then "[]" else "." + . end) | join(""))' >> surface.txt
 LC_ALL=C sort -u surface.txt > "$target/surface.txt"
 
-# The content of the excluded files means nothing.
-tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} \
-  -c n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt key-history.json backups points | gzip -9n > "$target/data.tar.gz"
+pack data.tar.gz n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt {key,manual}-history.json backups points remote
+record_sites
 ls -l "$target"

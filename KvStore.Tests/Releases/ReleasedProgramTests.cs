@@ -1,0 +1,60 @@
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Packaging;
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>
+/// Today's clients run a release's programs for leases, asyncio and TypeScript. ClientLanguageTests runs the scenarios
+/// that all releases have.
+/// </summary>
+[Parallelizable]
+[Slow]
+internal sealed class ReleasedProgramTests
+{
+    private KvdCluster _cluster = null!;
+
+    /// <summary>The scenarios expect that the first one is dead.</summary>
+    private string Urls =>
+        string.Join(' ', _cluster.ApiPorts.Prepend(KvdBinary.FreePort()).Select(port => $"http://127.0.0.1:{port}"));
+
+    [OneTimeSetUp]
+    public void Start()
+    {
+        foreach (var tool in (string[])["python3", "node", "tsc"])
+            if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
+        _cluster = new KvdCluster(ClusterOptions.Api);
+    }
+
+    [OneTimeTearDown]
+    public void Stop() => _cluster?.Dispose();
+
+    [Test]
+    public void A_program_with_leases_or_cancellation_passes(
+        [ValueSource(typeof(Release), nameof(Release.WithSites))] string commit,
+        [Values("py", "mjs")] string extension, [Values("leases", "stopping")] string scenario) =>
+        ShouldPass(commit, extension, scenario);
+
+    [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
+    public void The_asyncio_program_passes(string commit) => ShouldPass(commit, "py", "concurrency");
+
+    [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
+    public void The_TypeScript_program_compiles_and_passes(string commit) => Shell.Local.Run($"""
+        project='{_cluster.PathOf(commit)}'
+        mkdir -p "$project/node_modules"
+        cp -R packaging/clients "$project/node_modules/kvd-client"
+        cp '{Release.FileOf(commit, "typed.mts")}' "$project"
+        cd "$project"
+        tsc --strict --skipDefaultLibCheck --module nodenext --target es2022 typed.mts
+        node typed.mjs {commit}/typed/ {Urls}
+        """).ShouldBe("passed");
+
+    private void ShouldPass(string commit, string extension, string scenario)
+    {
+        var interpreter = extension == "py" ? "PYTHONPATH=packaging/clients python3 -B" : "node";
+        var file = Release.FileOf(commit, $"scenarios.{extension}");
+        Shell.Local.Run($"{interpreter} '{file}' {scenario} {commit}/{scenario}/{extension}/ {Urls}");
+    }
+}
