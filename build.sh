@@ -42,6 +42,29 @@ say() { echo "build.sh: $*" >&2; }
 
 fail() { say "$*"; exit 1; }
 
+# wrong_system REASON ARGUMENTS
+wrong_system() {
+  say "$1. Use a virtual machine with Ubuntu, WSL 2 on Windows, or a container:"
+  echo "  docker run --rm -it --name kvd-dev -v \"\$PWD:/src\" -w /src ubuntu:24.04 ./build.sh $2" >&2
+  fail "docs/reference/requirements.md has the details"
+}
+
+# check_system VERB [arguments]: the programs would compile elsewhere, but not start. macOS runs this with bash 3.2.
+check_system() {
+  case $1 in
+    build | dev | quick | test | simulate | chaos | fuzz | bench | image | release) ;;
+    package) if [[ ${2:-} == --client ]]; then return; fi ;;
+    *) return ;;
+  esac
+  [[ $(uname -s) == Linux ]] || wrong_system "kvd needs Linux, and this is $(uname -s)" "$*"
+  [[ $(ldd --version 2>&1) != *musl* ]] || wrong_system "kvd needs glibc, and this system has musl" "$*"
+  if [[ $1 == image ]] && ! dpkg-query --show libc6 > /dev/null 2>&1; then
+    wrong_system "the image takes its libraries from Debian or Ubuntu" "$*"
+  fi
+}
+
+if [[ $# != 0 ]]; then check_system "$@"; fi
+
 source packaging/dependencies.sh
 source KvStore.Tests/tiers.sh
 
@@ -212,6 +235,7 @@ package() {
   say "built KvStore.Client and KvStore.Client.Hosting in out/nuget, and kvd-client for pip and npm in out/clients"
   if [[ $* == --client ]]; then return; fi
   need_package_tools
+  need lintian --no-install-recommends lintian
   need_rpm_tools
   build_if_older
   local file
@@ -237,6 +261,7 @@ release() {
   need_sdk
   need_linker
   need_package_tools
+  need lintian --no-install-recommends lintian
   need_rpm_tools
   need_python_module hatchling
   case $(uname -m) in

@@ -46,6 +46,7 @@ EOF
   sed '1,/^Copyright/d; s/^$/./; s/^/ /' "$here/LICENSE" | sed '1{/^ \.$/d}'
 } > "$doc/copyright"
 chmod 644 "$doc"/{changelog.gz,copyright}
+install -Dm644 "$here/packaging/debian/lintian-overrides" "$root/usr/share/lintian/overrides/kvd"
 
 control=$root/DEBIAN
 mkdir "$control"

@@ -9,6 +9,7 @@ trap 'rm -rf "$unpacked"' EXIT
 
 fail() { echo "check-deb: $*" >&2; exit 1; }
 
+command -v lintian > /dev/null || fail "lintian is missing: sudo apt-get install -y lintian"
 dpkg-deb --raw-extract "$package" "$unpacked"
 cd "$unpacked"
 
@@ -39,12 +40,8 @@ md5sum --check --quiet DEBIAN/md5sums
 [[ $(dpkg-deb --field "$package" Recommends) == "age, rclone" ]] || fail "the package does not recommend age and rclone"
 if dpkg-deb --contents "$package" | awk '{ print $2 }' | grep -qvx root/root; then fail "a file does not belong to root"; fi
 if find . -path ./DEBIAN -prune -o -type f -perm /022 -print | grep -q .; then fail "a file is writable for others"; fi
-if command -v lintian > /dev/null; then
-  # Without DEBEMAIL, the maintainer has no address.
-  lintian --allow-root --fail-on error --suppress-tags malformed-contact,bogus-mail-host-in-debian-changelog "$package" || fail "lintian found errors"
-else
-  echo "check-deb: lintian is not installed, so the package was not checked by it" >&2
-fi
+# Without DEBEMAIL, the maintainer has no address.
+lintian --allow-root --fail-on error --suppress-tags malformed-contact,bogus-mail-host-in-debian-changelog "$package" || fail "lintian found errors"
 echo "check-deb: contents are right"
 
 [[ ${2:-} == --install ]] || exit 0
