@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
@@ -13,11 +14,12 @@ internal sealed class TokenRevokeCommand : AdminCommand
 {
     private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal if clients are connected");
 
     public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")
     {
         Arguments.Add(_name);
-        Options.Add(_ifPresent);
+        AddOptions(_ifPresent, _yes);
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;
@@ -26,6 +28,12 @@ internal sealed class TokenRevokeCommand : AdminCommand
     {
         var name = parse.GetRequiredValue(_name);
         await using var client = await context.ConnectAsync();
+        if (Confirmation.CanAsk(context) && !parse.GetValue(_yes))
+        {
+            var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
+            await Confirmation.WarnAsync(context, RiskOf(name, survey), asks: true);
+        }
+
         ChangeReply reply;
         try
         {
@@ -48,5 +56,20 @@ internal sealed class TokenRevokeCommand : AdminCommand
 
         context.Print(ClusterChangeDocument.Json(reply, isPlan: false).Flag("changed", true), $"{name} is revoked. Its connections close within a second.\n");
         return ExitCode.Done;
+    }
+
+    /// <summary>Returns null if the revocation is known to disconnect no client.</summary>
+    internal static string? RiskOf(string name, TokenSurvey survey)
+    {
+        if (survey.Known.Tokens.FirstOrDefault(token => token.Name == name) is not { } revoked) return null;
+        if (survey.UseOf(revoked).Connections is > 0 and var count)
+        {
+            return $"the token {name} has {count} open {(count == 1 ? "connection" : "connections")}. "
+                + "Its clients lose access, and the services that kvctl runs with it stop";
+        }
+
+        return survey.Silent.Count == 0
+            ? null
+            : $"{Spoken.And(survey.Silent)} did not respond, so clients may be connected there with the token {name}";
     }
 }

@@ -11,7 +11,7 @@ function __kvctl_ask
     end
 end
 complete -c kvctl -l help -d 'show help'
-complete -c kvctl -l endpoints -x -d 'addresses of any nodes, or the path of a Unix socket (default: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd:// connection string. Commands that only the local node runs ignore the variable'
+complete -c kvctl -l endpoints -x -d 'addresses of any nodes, or the path of a Unix socket (default: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd:// connection string. Commands that only the local node runs take only a socket from it'
 complete -c kvctl -l token-file -x -d 'a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
 complete -c kvctl -l json -d 'print JSON documents, one per line (see \'kvctl schema\')'
 complete -c kvctl -l timeout -x -d 'deadline of each request, also enforced by the servers (default 5s)'
@@ -348,6 +348,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcomm
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l finish -d 'retire the old secret, once all clients have the new connection string'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l force -d 'with --finish: proceed even if clients still use the old secret; without --finish: reissue the new connection string if you lost it'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from revoke' -l if-present -d 'succeed without a change if there is no such token'
+complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from revoke' -l yes -d 'do not ask on a terminal if clients are connected'
 complete -c kvctl -n '__fish_seen_subcommand_from explain' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from explain' -l key-base64 -d 'KEY is base64-encoded'
 complete -c kvctl -n '__fish_seen_subcommand_from top' -l by -x -a 'key node token' -d 'node (default), token for the busiest clients, or key for the busiest keys'

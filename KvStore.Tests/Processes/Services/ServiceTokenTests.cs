@@ -1,3 +1,7 @@
+using KvStore.Daemon.Ctl.Shared.Queries;
+using KvStore.Daemon.Ctl.Tokens;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;
@@ -55,6 +59,46 @@ internal sealed class ServiceTokenTests
             (ended.ExitCode, ended.Out).ShouldBe((7, "running\nstopped\n"), ended.Error);
     }
 
+    [TestCase("declined", "n\n", true, false)]
+    [TestCase("unanswered", "", true, false)]
+    [TestCase("confirmed", "y\n", true, true)]
+    [TestCase("forced --yes", "", false, true)]
+    [TestCase("scripted", null, false, true)]
+    public async Task Revoking_a_token_in_use_asks_on_a_terminal(string line, string? answer, bool asks, bool revokes)
+    {
+        var name = line.Split(' ')[0];
+        var options = KvClientOptions.Parse(_cluster.TokenFor(name));
+
+        // The client is connected to another node than kvctl.
+        await using var client = await KvClient.ConnectAsync(
+            options with { Endpoints = [_cluster["n3"].Endpoint], CoordinatorOnly = true });
+        var run = await RevokeAsync(answer, line);
+        run.Error.Contains("[y/N]", StringComparison.Ordinal).ShouldBe(asks, run.Error);
+        if (asks) run.Error.ShouldContain($"the token {name} has 1 open connection.");
+        run.Code.ShouldBe(revokes ? 0 : 2, run.Error);
+        _cluster.OutputOf("token", "list").Contains($"{name}/", StringComparison.Ordinal).ShouldBe(!revokes);
+    }
+
+    [Test]
+    public async Task Revoking_an_unused_or_missing_token_does_not_ask()
+    {
+        _cluster.TokenFor("unused");
+        foreach (var line in (string[])["unused", "unused --if-present"])
+        {
+            var run = await RevokeAsync("", line);
+            (run.Code, run.Error).ShouldBe((0, ""));
+        }
+    }
+
+    [Test]
+    public void A_silent_node_may_have_clients_of_a_token()
+    {
+        var known = new TokensReply(IsSecured: true, [new AccessToken("shop", AccessRole.Write) { Hash = default }]);
+        var survey = new TokenSurvey(known, new Dictionary<string, TokenUse>(), Silent: ["n3"]);
+        TokenRevokeCommand.RiskOf("shop", survey).ShouldStartWith("n3 did not respond");
+        TokenRevokeCommand.RiskOf("missing", survey).ShouldBeNull();
+    }
+
     [TestCase("KVCTL_ENDPOINTS")]
     [TestCase("KVCTL_TOKEN_FILE")]
     public async Task An_empty_variable_falls_back_with_a_warning_and_a_question(string variable)
@@ -86,4 +130,7 @@ internal sealed class ServiceTokenTests
         (result.ExitCode, result.Out).ShouldBe((7, ""), result.Error);
         _cluster.Operate("get", "app/d", "--quorum").ExitCode.ShouldBe(3);
     }
+
+    private Task<CtlRun> RevokeAsync(string? answer, string line) =>
+        CtlRun.AnsweringAsync(answer, ["--endpoints", _cluster["n1"].LocalSocket, "token", "revoke", .. line.Split(' ')], []);
 }

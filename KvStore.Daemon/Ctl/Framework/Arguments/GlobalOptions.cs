@@ -21,7 +21,7 @@ internal sealed class GlobalOptions
     private readonly Option<string?> _endpoints = Parameters.Text(
         "--endpoints", "H:P[,H:P...]",
         $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
-        + "and also accepts a kvd:// connection string. Commands that only the local node runs ignore the variable");
+        + "and also accepts a kvd:// connection string. Commands that only the local node runs take only a socket from it");
 
     private readonly Option<string?> _tokenFile = Parameters.Text(
         "--token-file", "FILE",
@@ -55,12 +55,13 @@ internal sealed class GlobalOptions
     /// <summary>The settings of one invocation: option, else environment, else default.</summary>
     /// <param name="parse">The command line.</param>
     /// <param name="environment">Gives the value of a variable.</param>
-    /// <param name="isForOwnNode">The environment then does not say which node to ask.</param>
+    /// <param name="isForOwnNode">The environment can then name only a socket.</param>
     /// <exception cref="UsageException">An option or a variable has a value that is invalid.</exception>
     public Settings Read(ParseResult parse, Func<string, string?> environment, bool isForOwnNode)
     {
         var (endpoints, tokenFile) = (parse.GetValue(_endpoints), parse.GetValue(_tokenFile));
-        var cluster = FindCluster(isForOwnNode ? _ => null : environment, endpoints, tokenFile);
+        var heeded = isForOwnNode ? SocketsOnly(environment) : environment;
+        var cluster = FindCluster(heeded, endpoints, tokenFile);
         var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
         if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
         var manual = environment(ManualVariable) ?? "";
@@ -80,8 +81,8 @@ internal sealed class GlobalOptions
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             IsProgram = manual == "false" || (manual == "" && environment(HeldLock.Variable) is { Length: > 0 }),
             Inherited = [.. VariablesFor(endpoints, tokenFile)],
-            EmptyVariable = isForOwnNode || isNamed ? null : EmptyVariableOf(environment),
-            IgnoredVariable = isForOwnNode && !isNamed ? OtherClusterVariableOf(environment) : null,
+            EmptyVariable = isNamed ? null : EmptyVariableOf(heeded),
+            IgnoredVariable = isForOwnNode && cluster is null ? OtherClusterVariableOf(environment) : null,
         };
     }
 
@@ -101,10 +102,24 @@ internal sealed class GlobalOptions
             + "--endpoints names another socket");
     }
 
+    /// <summary>Hides the tokens and network addresses of an environment, which a command for the local node cannot use.</summary>
+    private static Func<string, string?> SocketsOnly(Func<string, string?> environment) =>
+        name => name == ConnectionSource.EndpointsVariable ? SocketsIn(environment(name)) : null;
+
+    private static string? SocketsIn(string? endpoints)
+    {
+        if (string.IsNullOrEmpty(endpoints)) return endpoints;
+
+        // A connection string has slashes, too.
+        if (endpoints.Contains("://", StringComparison.Ordinal)) return null;
+        var sockets = string.Join(',', endpoints.Split(',').Where(NodeAddress.IsPath));
+        return sockets.Length > 0 ? sockets : null;
+    }
+
     private static string? OtherClusterVariableOf(Func<string, string?> environment) =>
         (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
         {
-            ({ Length: > 0 } named, _) => named == OwnNode.Socket() ? null : ConnectionSource.EndpointsVariable,
+            ({ Length: > 0 }, _) => ConnectionSource.EndpointsVariable,
             (_, { Length: > 0 }) => ConnectionSource.TokenFileVariable,
             _ => null,
         };

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Input;
 using NUnit.Framework;
 using Shouldly;
 using Command = System.CommandLine.Command;
@@ -40,9 +41,39 @@ internal sealed class UnknownOptionTests
         string variable, string options, bool warns)
     {
         var words = $"token create x --role monitor --prefix a{options}".Split(' ');
-        var run = await CtlRun.OfAsync(words, new() { [variable] = "/srv/secret.sock" });
+        var run = await CtlRun.OfAsync(words, new() { [variable] = "kvd://a:secret@host1,host2/key" });
         run.Error.Contains($"ignores {variable}, and asks the local node", StringComparison.Ordinal).ShouldBe(warns);
-        run.Error.ShouldNotContain("secret.sock");
+        run.Error.ShouldNotContain("a:secret");
+    }
+
+    /// <summary>It only reads the settings, and connects to nothing.</summary>
+    [TestCase("/srv/a.sock", "", "/srv/a.sock")]
+    [TestCase("./a.sock", "", "./a.sock")]
+    [TestCase("host1:7400, /srv/a.sock,/srv/b.sock", "", "/srv/a.sock,/srv/b.sock")]
+    [TestCase("/srv/a.sock", "--endpoints=/srv/b.sock", "/srv/b.sock")]
+    public void Each_command_for_the_local_node_takes_a_socket_from_the_variable(string value, string option, string used)
+    {
+        var tree = new CommandTree();
+        var environment = new Dictionary<string, string> { ["KVCTL_ENDPOINTS"] = value, ["KVCTL_TOKEN_FILE"] = "/none" };
+        var local = (
+            from found in Commands(tree.Root, [])
+            let parse = tree.Parse([.. found.Path.Append(option).Where(word => word.Length > 0)])
+            where ((CtlCommand)found.Command).IsForOwnNode(parse)
+            select tree.Global.Read(parse, name => environment.GetValueOrDefault(name), isForOwnNode: true)).ToList();
+        local.Count.ShouldBeGreaterThan(11);
+        foreach (var settings in local)
+            (string.Join(',', settings.Endpoints), settings.IgnoredVariable).ShouldBe((used, null));
+    }
+
+    [Test]
+    public void An_empty_or_invalid_socket_does_not_silently_lead_to_the_local_node()
+    {
+        var tree = new CommandTree();
+        Read("").EmptyVariable.ShouldBe("KVCTL_ENDPOINTS");
+        Should.Throw<UsageException>(() => Read($"/{new string('a', 5_000)}")).Message.ShouldStartWith("KVCTL_ENDPOINTS");
+
+        GlobalOptions.Settings Read(string value) => tree.Global.Read(
+            tree.Parse(["token", "list"]), name => name == "KVCTL_ENDPOINTS" ? value : null, isForOwnNode: true);
     }
 
     private static IEnumerable<(string[] Path, Command Command)> Commands(Command command, string[] path) =>
