@@ -333,6 +333,17 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
+    public async Task A_message_cannot_reorder_the_text_around_it()
+    {
+        await File.WriteAllTextAsync(_cluster.PathOf("noted.env"), "A=1");
+        _cluster.Done("sync", _cluster.PathOf("noted.env"), "noted/", "--message", "größe\u202eab");
+        await using var tab = await SignInAsync("#keys?prefix=noted/&key=noted/A");
+        await tab.MentionsAsync("#recorded", @"größe\xe2\x80\xaeab");
+        await tab.ClickAsync("#recent");
+        await tab.MentionsAsync("#folder-rows", @"größe\xe2\x80\xaeab");
+    }
+
+    [Test]
     public async Task A_secret_is_masked_until_asked_and_its_last_change_has_an_undo()
     {
         await PutAsync("masked/DB_PASSWORD", "first-secret");

@@ -4,7 +4,7 @@ import { $, make, show } from './dom.js';
 import { count, moment } from './format.js';
 import { isLiveAt, planRollback } from './rollback.js';
 import { mayWrite } from './session.js';
-import { visible } from './viewer.js';
+import { visible, visibleText } from './viewer.js';
 
 const shownGroups = 50;
 const shownKeys = 200;
@@ -115,7 +115,8 @@ const rowOf = (prefix, group, isNewest) => {
   undo.addEventListener('click', () => showPlan(prefix, time));
   return make('li', {},
     make('span', { class: 'when' }, moment(time)),
-    make('span', { class: 'what' }, `${by} ${summary}${group.length > 1 ? ', such as ' : ': '}`, data(key), message ? ` (${message})` : ''),
+    make('span', { class: 'what' }, ...visibleText(by), ` ${summary}${group.length > 1 ? ', such as ' : ': '}`, data(key),
+      ...visibleText(message ? ` (${message})` : '')),
     mayWrite() ? undo : '');
 };
 

@@ -6,7 +6,7 @@ import { moment, size } from './format.js';
 import { isLiveAt, replacedBy } from './rollback.js';
 import { unlessSecret } from './secrets.js';
 import { mayWrite } from './session.js';
-import { render, visible } from './viewer.js';
+import { render, visible, visibleText } from './viewer.js';
 
 const verbs = { put: 'Changed', delete: 'Deleted', purge: 'History purged' };
 
@@ -53,7 +53,7 @@ const rowOf = (record, change, before, isOpen) => {
   const row = make('details', {}, make(
     'summary', {},
     make('span', { class: 'when' }, moment(change.time)),
-    make('span', { class: 'what' }, `${what} ${change.by}${change.message ? ` (${change.message})` : ''}`),
+    make('span', { class: 'what' }, ...visibleText(`${what} ${change.by}${change.message ? ` (${change.message})` : ''}`)),
     isCurrent ? make('small', { class: 'tag' }, 'current') : buttonOf('Restore', record, change),
     mayUndo ? buttonOf('Undo', record, replacedBy(change, before)) : ''));
 

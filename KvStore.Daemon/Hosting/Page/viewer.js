@@ -16,6 +16,9 @@ export const visible = (bytes, kept) => {
   return runs.length > elementLimit ? [...nodes, runs.slice(elementLimit).map(run => run.text).join('')] : nodes;
 };
 
+/** The same for text that a client has chosen, such as the author or the message of a change. */
+export const visibleText = text => visible(fromText(text));
+
 /** The beginning of a value, without a partial UTF-8 sequence at its end. */
 const headOf = (bytes, limit) => bytes.length <= limit ? bytes : bytes.slice(0, limit).replace(/[\xc2-\xf4][\x80-\xbf]{0,3}$/, '');
 
