@@ -75,8 +75,11 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         if (write.Error is { } error)
         {
             if (error.Outcome == Outcome.Unknown && error.Code != KvError.IdExpired && !options.RequestId.IsNone)
-                error =
-                    error with { Advice = $"repeat the command, or query the write's outcome: kvctl outcome {options.RequestId} --key {KeyText.Display(key)}" };
+            {
+                var query = $"kvctl outcome {options.RequestId} --key {KeyEncoding.ForShell(key)}";
+                error = error with { Advice = $"repeat the command, or query the write's outcome: {query}" };
+            }
+
             return context.Fail(error, key, options.Mode.Name(), names);
         }
 

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -33,10 +34,10 @@ internal static class FolderHint
     {
         var folder = KeyPrefix.EndsWithinName(key) && key.Length < Limits.KeyBytes ? [.. key, (byte)'/'] : key;
         if (await FirstChangedAsync(reader, folder) is not { } below) return;
-        var (name, prefix) = (KeyText.Display(key), KeyText.Display(folder));
+        var (name, prefix) = (KeyText.Display(key), KeyEncoding.ForShell(folder));
         throw new KvException(KvError.NotFound, $"'{name}' is no key, but keys below it have changed, such as '{KeyText.Display(below.Span)}'")
         {
-            Advice = $"for all of them, use \"kvctl {command} --prefix '{prefix}'\"",
+            Advice = $"for all of them, use \"kvctl {command} --prefix {prefix}\"",
         };
     }
 

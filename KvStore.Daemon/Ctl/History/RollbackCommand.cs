@@ -35,7 +35,7 @@ internal sealed class RollbackCommand : CtlCommand
         + "overwrites no key that changes meanwhile. It leaves a key whose old record has expired, or that has a lease, and then fails. "
         + "A rollback is a change itself, so a second one without --to undoes the first.";
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override string ManualMessage(ParseResult parse) => RollbackPlan.Message;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -61,6 +61,13 @@ internal sealed class RollbackCommand : CtlCommand
         var writes = rollback.WritesOf(plan);
         if (to is null && writes.Count == 0 && plan.Counts is { Kept: > 0, Skipped: 0 })
             context.Say("kvctl: the last change wrote the same value again; --to goes further back, to a revision from 'kvctl history show'");
+        if (to is null && rollback.FollowsRollback)
+        {
+            context.Say(
+                "kvctl: this undoes a rollback, and brings back what that had undone; "
+                + "--to goes further back, to a revision from 'kvctl history show'");
+        }
+
         var run = new PlanRun(client, plan, name, context)
         {
             IsPlan = parse.GetValue(_plan.Plan),

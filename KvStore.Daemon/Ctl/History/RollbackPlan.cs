@@ -10,6 +10,9 @@ namespace KvStore.Daemon.Ctl.History;
 /// <param name="nowMs">The cluster's time.</param>
 internal sealed class RollbackPlan(long nowMs)
 {
+    /// <summary>The note that the writes of a rollback have in a history.</summary>
+    public const string Message = "rollback";
+
     /// <summary>About what a change takes in a history beside its value.</summary>
     private const int ChangeBytes = 160;
 
@@ -36,6 +39,9 @@ internal sealed class RollbackPlan(long nowMs)
 
     /// <summary>Whether no key under the prefix has a recorded change since the time.</summary>
     public bool IsEmpty { get; private set; } = true;
+
+    /// <summary>Whether a rollback has made the last change of a key.</summary>
+    public bool FollowsRollback => _keys.Exists(key => key.Newest?.By.Message == Message);
 
     public IEnumerable<ReadOnlyMemory<byte>> Keys => _keys.Select(key => key.Key).Concat(_expired);
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Framework.Arguments;
 
@@ -9,6 +10,17 @@ internal sealed class KeyEncoding : Option<bool>
 {
     /// <param name="subject">The start of its help, such as `KEY is`.</param>
     public KeyEncoding(string subject) : base("--key-base64") => Description = $"{subject} base64-encoded";
+
+    /// <summary>Spells a key or a prefix for a command that the user pastes into sh, zsh or fish.</summary>
+    public static string ForShell(ReadOnlySpan<byte> key)
+    {
+        var text = KeyText.Display(key);
+        if (text.Length > 0 && text.All(char.IsAsciiLetterOrDigit)) return text;
+
+        // fish reads escapes even between single quotes. Each unprintable byte has a backslash here, too.
+        var isPlain = !text.AsSpan().ContainsAny('\'', '\\') && text is not (['-', ..] or [.., '*']);
+        return isPlain ? $"'{text}'" : $"{Convert.ToBase64String(key)} --key-base64";
+    }
 
     /// <inheritdoc cref="ValueSource.Key"/>
     public byte[] Key(ParseResult parse, string word) => ValueSource.Key(word, parse.GetValue(this));

@@ -1,4 +1,4 @@
-using System.Text;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -26,11 +26,8 @@ internal sealed class UndoHint(byte[] prefix, KeyHistoryReply? before)
 
             // The clocks of two primaries differ a little, and a revision may be ahead of all clocks.
             var time = DocumentWriter.MomentText(Math.Min(before!.ClockMs, _firstMs - 1));
-            var text = KeyText.Display(prefix);
-            var isPlain = text == Encoding.UTF8.GetString(prefix) && !text.Contains('\'') && text[0] != '-' && text[^1] != '*';
-            var name = isPlain ? $"'{text}'" : $"{Convert.ToBase64String(prefix)} --key-base64";
             return "The next command also undoes later changes under the prefix. With --plan, it only lists them.\n"
-                + $"To undo: kvctl rollback --prefix {name} --to {time}\n";
+                + $"To undo: kvctl rollback --prefix {KeyEncoding.ForShell(prefix)} --to {time}\n";
         }
     }
 

@@ -40,6 +40,35 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
+    public async Task The_printed_undo_has_no_backslash_which_fish_would_read_as_an_escape()
+    {
+        await using var scene = Scene();
+        foreach (var prefix in (string[])[@"dom\\x/", @"dom\", "it's/", "a\u202e/"])
+        {
+            scene.Put($"{prefix}k", "old");
+            var undo = UndoOf(await scene.RunAsync("delete", "--prefix", prefix));
+            undo.ShouldContain("--key-base64");
+            (await scene.RunAsync(undo)).Code.ShouldBe(0);
+            scene.ValueOf($"{prefix}k").ShouldBe("old");
+        }
+    }
+
+    [Test]
+    public async Task A_second_rollback_says_that_it_undoes_the_first()
+    {
+        await using var scene = Scene();
+        scene.Enable("all/");
+        foreach (var (key, values) in ((string, string)[])[("k", "bad good bad"), ("all/k", "good bad"), ("new", "bad")])
+        {
+            foreach (var value in values.Split(' ')) await scene.RunAsync("put", key, value);
+            (await scene.RunAsync("rollback", key)).Error.ShouldBeEmpty();
+            var second = await scene.RunAsync("rollback", key);
+            second.Error.ShouldContain("this undoes a rollback");
+            (second.Code, scene.ValueOf(key)).ShouldBe((0, "bad"));
+        }
+    }
+
+    [Test]
     public async Task An_import_of_a_small_file_is_undone()
     {
         await using var scene = Scene();
