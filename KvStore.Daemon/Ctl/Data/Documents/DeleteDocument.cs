@@ -8,7 +8,8 @@ internal static class DeleteDocument
     public const string Schema = "kvd.delete/1";
 
     public static DocumentWriter Json(ReadOnlySpan<byte> prefix, long deleted) =>
-        new DocumentWriter(Schema, ok: true).Bytes("prefix", prefix).Wide("deleted", (ulong)deleted);
+        new DocumentWriter(Schema, ok: true).Bytes("prefix", prefix).Wide("deleted", (ulong)deleted)
+            .Flag("changed", deleted > 0);
 
     public static string Text(long deleted) => $"Records deleted: {HumanText.Count(deleted)}.\n";
 
@@ -17,5 +18,6 @@ internal static class DeleteDocument
         [
             new("prefix", Shape.Bytes, "the key prefix"),
             new("deleted", Shape.Wide, "records that were found and deleted"),
+            new("changed", Shape.Flag, "whether a record was deleted"),
         ]);
 }

@@ -8,6 +8,8 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
     public const string Schema = "kvd.import/1";
 
     private static readonly Fields<ImportDocument> s_fields = new Fields<ImportDocument>()
+        .Add("changed", Shape.Flag, import => import.Written > 0,
+            "whether a record was written, even with the value that it had")
         .Add("written", Shape.Count, import => import.Written, "records that were written")
         .Add("kept", Shape.Count, import => import.Kept,
             "with --if-absent, or from etcd without values: records skipped because their keys exist")

@@ -22,6 +22,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
 
     public static readonly Fields<PlanDocument> Fields = new Fields<PlanDocument>()
         .Add("plan", Shape.Flag, plan => plan.IsPlan, "whether this was a dry run")
+        .Add("changed", Shape.Flag, plan => plan.Counts.Added + plan.Counts.Replaced + plan.Counts.Deleted > 0,
+            "whether a record was added, replaced or deleted; in a dry run, whether one would be")
         .Add("added", Shape.Count, plan => plan.Counts.Added, "wanted records that the cluster lacked")
         .Add("replaced", Shape.Count, plan => plan.Counts.Replaced, "records that had another value or expiry time")
         .Add("deleted", Shape.Count, plan => plan.Counts.Deleted, "records that were not wanted")
