@@ -28,6 +28,10 @@ internal static class TextInput
         return EncodingOf(signature) is { } encoding ? Encoding.CreateTranscodingStream(stream, encoding, Encoding.UTF8) : stream;
     }
 
+    /// <summary>Any bytes as text without a byte order mark, to search it. What is invalid becomes U+FFFD.</summary>
+    public static string Decode(ReadOnlySpan<byte> bytes) =>
+        Encoding.GetEncoding((EncodingOf(bytes) ?? Encoding.UTF8).CodePage).GetString(bytes).TrimStart('\ufeff');
+
     /// <summary>The bytes that have arrived, and a stream that still has them.</summary>
     private static async Task<(Stream Stream, byte[] Signature)> PeekAsync(Stream input, CancellationToken cancellation)
     {
@@ -39,7 +43,7 @@ internal static class TextInput
     }
 
     /// <summary>Null for UTF-8. Without a byte order mark the zeros tell, because JSON begins with an ASCII character.</summary>
-    private static Encoding? EncodingOf(byte[] signature) => signature switch
+    private static Encoding? EncodingOf(ReadOnlySpan<byte> signature) => signature switch
     {
         [0xFF, 0xFE, 0, 0, ..] or [> 0, 0, 0, 0, ..] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
         [0, 0, 0xFE, 0xFF, ..] or [0, 0, 0, > 0, ..] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
@@ -52,6 +56,7 @@ internal static class TextInput
     {
         [0x1F, 0x8B, ..] => "the input is compressed with gzip twice: pipe the output of 'zcat FILE' into kvctl",
         _ when signature.AsSpan().StartsWith("KVDS"u8) => "the input is a snapshot, not JSON: use 'kvctl snapshot restore'",
-        _ => FileSignature.RefusalOf(signature),
+        _ when FileSignature.RefusalOf(signature) is { } refusal => refusal,
+        _ => ForeignCiphertext.AtStartOf(signature) is { } ciphertext ? $"the input {ciphertext.Doubt}" : null,
     };
 }

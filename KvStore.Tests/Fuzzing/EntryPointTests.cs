@@ -49,6 +49,7 @@ public sealed partial class EntryPointTests
         ["PlannedKeyHistory"] = "looks keys up, and decodes nothing",
         ["FolderHint"] = "passes a key on, and decodes nothing",
         ["KeyPrefix"] = "compares single bytes, and decodes nothing",
+        ["TextInput.Decode"] = "the runtime decodes the text, and replaces invalid bytes",
         ["GitIndex.ReadAsync"] = "splits the output of git at its NUL bytes",
         ["KeyHistoryReader"] = "passes a key on, and decodes nothing",
         ["HistoryPoint"] = "passes a key on; a time goes through RestoreTime.Parse",

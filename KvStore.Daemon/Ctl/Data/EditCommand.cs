@@ -19,7 +19,8 @@ internal sealed class EditCommand : CtlCommand
     private static readonly TimeSpan s_immediateReturn = TimeSpan.FromSeconds(2);
 
     private readonly Argument<string> _key = Parameters.Name("KEY", "key to edit or create");
-    private readonly Option<bool> _force = Parameters.Flag("--force", "save an emptied file or broken JSON without a question");
+    private readonly Option<bool> _force =
+        Parameters.Flag("--force", "save an emptied file, broken JSON or clear text over ciphertext without a question");
     private readonly PlanOptions _plan = new();
 
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
@@ -130,9 +131,13 @@ internal sealed class EditCommand : CtlCommand
     {
         var trimmed = before.Span.TrimEnd(Blanks);
         if (!trimmed.IsEmpty && after.AsSpan().TrimEnd(Blanks).IsEmpty) return "file is empty";
+        if (IsCiphertext(before.Span) && !IsCiphertext(after)) return "value was encrypted, and now is clear text or damaged";
         if (trimmed is not [.., (byte)'}' or (byte)']'] || Input.JsonSyntax.BrokenLineOf(before) is not null) return null;
         return Input.JsonSyntax.BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
     }
+
+    private static bool IsCiphertext(ReadOnlySpan<byte> value) =>
+        AgeFile.Of(value) is { Damage: null } || ForeignCiphertext.Of(value) is not null;
 
     private static async Task ConfirmAsync(string mistake, CtlContext context)
     {

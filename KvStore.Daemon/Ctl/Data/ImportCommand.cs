@@ -129,7 +129,7 @@ internal sealed class ImportCommand : CtlCommand
         {
             var dialect = isDotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
             var puts = await EnvironmentRecords.LoadAsync(
-                input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
+                input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), findsSecrets: false, context.Interrupted);
             if (puts.Count == 0) context.Say("kvctl: the input has no variables");
             if (CommandEnvironment.RefusalOfReserved(puts.Keys) is { } reserved)
                 context.Say($"kvctl: {reserved.Message}. For 'kvctl exec', {reserved.Advice}");

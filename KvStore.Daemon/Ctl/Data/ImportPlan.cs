@@ -32,7 +32,8 @@ internal sealed class ImportPlan(ImportFormat? format, byte[] prefix, bool ifAbs
             if (format is ImportFormat.Env or ImportFormat.Dotenv)
             {
                 var dialect = format == ImportFormat.Dotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
-                var puts = await EnvironmentRecords.LoadAsync(input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
+                var puts = await EnvironmentRecords.LoadAsync(
+                    input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), findsSecrets: false, context.Interrupted);
                 return [.. puts.Values];
             }
 

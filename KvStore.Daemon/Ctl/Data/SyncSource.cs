@@ -72,9 +72,13 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
                 "run 'git submodule update --init --recursive'. If its keys should go, remove the directory");
         }
 
-        var index = names.Count == 0 ? null : _folder.Tracked ?? await IndexIfAnyAsync();
-        if (index is not null && names.Find(index.NotCheckedOut.Contains) is { } missing)
-            throw Incomplete("a sparse checkout lacks files that git tracks", missing, "run 'git sparse-checkout disable', or use --exclude");
+        var checkouts = new SparseCheckouts(_folder.Locate("").Folder, context.Interrupted);
+        foreach (var name in names)
+        {
+            var (folder, below) = _folder.Locate(name);
+            if (await checkouts.CauseAsync(folder, below) is { } cause)
+                throw Incomplete(cause, name, "run 'git sparse-checkout disable', or use --exclude");
+        }
     }
 
     private string NameOf(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(prefix.Length));
@@ -85,18 +89,6 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     {
         Advice = advice,
     };
-
-    private async Task<GitIndex?> IndexIfAnyAsync()
-    {
-        try
-        {
-            return await GitIndex.ReadAsync(path, withSubmodules: false, context.Interrupted);
-        }
-        catch (IOException)
-        {
-            return null;
-        }
-    }
 
     private async Task<GitIndex> TrackedAsync()
     {
@@ -141,7 +133,8 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         try
         {
             var dialect = Format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
-            var puts = await EnvironmentRecords.LoadAsync(input, prefix, dialect, Warn, context.Interrupted);
+            var puts = await EnvironmentRecords.LoadAsync(
+                input, prefix, dialect, Warn, findsSecrets: !FileDoubts.IsTemplate(path), context.Interrupted);
             HasContent = puts.Count > 0;
             return [.. puts.Values];
         }

@@ -155,7 +155,7 @@ internal static class DaemonTargets
     private static string ReadVariables(string text) => string.Join(
         '\0',
         ((EnvironmentDialect[])[EnvironmentDialect.Dotenv, EnvironmentDialect.Env]).SelectMany(dialect =>
-            EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], dialect, _ => { }, default)
+            EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], dialect, _ => { }, findsSecrets: true, default)
                 .GetAwaiter().GetResult().Values.Select(put => put.Value.Length)));
 
     /// <summary>No input may ask the network.</summary>

@@ -156,7 +156,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from sync' -l format -x -a 'dotenv 
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l message -x -d 'a note for the history, such as a commit id'
 complete -c kvctl -n '__fish_seen_subcommand_from sync' -l yes -d 'do not ask on a terminal before keys are deleted'
 complete -c kvctl -n '__fish_seen_subcommand_from edit' -a '(__kvctl_ask keys)'
-complete -c kvctl -n '__fish_seen_subcommand_from edit' -l force -d 'save an emptied file or broken JSON without a question'
+complete -c kvctl -n '__fish_seen_subcommand_from edit' -l force -d 'save an emptied file, broken JSON or clear text over ciphertext without a question'
 complete -c kvctl -n '__fish_seen_subcommand_from edit' -l diff -d 'show the changed lines of the values even without a terminal'
 complete -c kvctl -n '__fish_seen_subcommand_from edit' -l show-secrets -d 'on a terminal, also show the values whose keys look like secrets'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a show -d 'list who changed a key, when, and to what'

@@ -316,7 +316,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'edit') asks=keys offers=(
-            '--force:save an emptied file or broken JSON without a question'
+            '--force:save an emptied file, broken JSON or clear text over ciphertext without a question'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--help:show help'

@@ -1,3 +1,4 @@
+using KvStore.Tests.Daemon.Ctl.Data;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.BackgroundProcess;
@@ -102,6 +103,18 @@ internal sealed class EditorTests : ServiceFixture
         using var edit = Edit(":");
         edit.End().ExitCode.ShouldBe(1);
         edit.Error.ShouldMatch($"^kvctl: cannot write a temporary file in {_temporary}/: No.* directory. TMPDIR names");
+    }
+
+    [TestCase("echo hunter2 > $1", 2)]
+    [TestCase("sed -i 2d $1", 2)]
+    [TestCase("sed -i 3y/M/N/ $1", 0)]
+    public void Only_ciphertext_replaces_ciphertext_without_a_question(string script, int status)
+    {
+        var armor = AgeFileTests.Armor.TrimEnd();
+        Run("put", "--", Key, armor).ExitCode.ShouldBe(0);
+        using var edit = Edit(script);
+        (edit.End().ExitCode, ValueOf(Key) == armor).ShouldBe((status, status != 0), edit.Error);
+        if (status != 0) edit.Error.ShouldMatch("was encrypted.*--force");
     }
 
     /// <param name="script">The editor, a process of its own. Its first argument is the file.</param>

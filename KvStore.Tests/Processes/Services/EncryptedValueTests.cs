@@ -47,6 +47,36 @@ internal sealed class EncryptedValueTests : ServiceFixture
         (result.Out, result.Error).ShouldBe(("one|two\nlines\n|staging\n", ""));
     }
 
+    [Test]
+    public void Values_and_identities_are_read_as_editors_and_shells_leave_them()
+    {
+        var result = Script("""
+            (printf '\xef\xbb\xbf'; echo one | age -a -e -i own) | put A
+            echo $(echo two | age -a -e -i own) | put B
+            sed 's/$/ \r/' own | iconv -t UTF-16 > saved
+            kvctl exec --env $KEY/ --age-identity saved -- sh -c 'echo $A $B; ls -l /proc/$$/fd | grep -c memfd:kvctl'
+            """);
+        (result.Out, result.Error).ShouldBe(("one two\n0\n", ""));
+    }
+
+    [TestCase("age", "age-keygen -y own > $ID.pub; age -p -a -o $ID own", "Enter passphrase (|Confirm passphrase|Enter passphrase:")]
+    [TestCase("ssh-keygen", "ssh-keygen -q -t ed25519 -a 1 -N sesame -f $ID", "passphrase")]
+    public void The_passphrase_of_an_identity_is_asked_once(string tool, string creation, string prompts)
+    {
+        if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
+        var script = $"""
+            set -e; cd {Path.GetDirectoryName(Own)}; {creation}
+            for name in A B; do echo clear$name | age -R $ID.pub | kvctl put -q $KEY/$name - --timeout 30s; done
+            kvctl exec --env $KEY/ --age-identity $ID -- sh -c 'echo $A $B'
+            """;
+        using var terminal = new BackgroundProcess(
+            $"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"KEY={Key}", $"ID=locked-{tool}", "SHELL=/bin/sh",
+            "script", "-qec", script, "/dev/null");
+        foreach (var prompt in prompts.Split('|')) terminal.Prints(prompt).Type("sesame\n");
+        terminal.Prints("clearA clearB").End().ExitCode.ShouldBe(0);
+    }
+
+    [TestCase("(echo note; echo hunter2 | age -a -e -i own)", "own", 5, "other text beside the armor")]
     [TestCase("echo hunter2 | age -e -i other", "own", 5, "/A': cannot decrypt.*age-keygen -y")]
     [TestCase("yes hunter2 | head -c 100000 | age -e -i own | head -c -1", "own", 5, "encrypt the value again")]
     [TestCase(@"printf 'hunter2\0' | age -e -i own", "own", 5, "NUL byte")]

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 using System.Text.Unicode;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Input;
@@ -11,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Data.Input;
 /// Turns an environment file into puts. Unlike systemd it refuses what it cannot read, and it accepts `export`, a byte order mark and what
 /// <see cref="TextInput"/> decodes. No error shows a value, because such files hold passwords.
 /// </summary>
-internal static class EnvironmentRecords
+internal static partial class EnvironmentRecords
 {
     /// <summary>The most faults, and the most warnings, that one run names.</summary>
     private const int MaxMessages = 200;
@@ -19,12 +20,15 @@ internal static class EnvironmentRecords
     /// <summary>Reads the whole input, so that a mistake anywhere is found before the first write.</summary>
     /// <param name="prefix">Is put before every name.</param>
     /// <param name="warn">Gets each doubt about a line that is accepted.</param>
+    /// <param name="findsSecrets">Whether a secret in clear text is such a doubt.</param>
     /// <returns>The put of each variable, by its name.</returns>
     /// <exception cref="FormatException">It names each refused line, and the cause.</exception>
     public static async Task<IReadOnlyDictionary<string, WriteOperation>> LoadAsync(
-        Stream input, byte[] prefix, EnvironmentDialect dialect, Action<string> warn, CancellationToken cancellation)
+        Stream input, byte[] prefix, EnvironmentDialect dialect, Action<string> warn, bool findsSecrets,
+        CancellationToken cancellation)
     {
         var text = await TextAsync(input, cancellation).WaitAsync(cancellation);
+        if (SopsMac().IsMatch(text)) throw new FormatException($"the input {ForeignCiphertext.Sops.Doubt}");
         var puts = new Dictionary<string, WriteOperation>();
         List<string> faults = [], warnings = [];
         foreach (var statement in EnvironmentSyntax.Parse(text, dialect))
@@ -39,6 +43,8 @@ internal static class EnvironmentRecords
             foreach (var doubt in doubts.Texts(dialect)) Note(warnings, line, $"{name}: {doubt}");
             byte[] key = [.. prefix, .. Encoding.ASCII.GetBytes(name)];
             puts[name] = new WriteOperation(WriteKind.Put, key, Encoding.UTF8.GetBytes(value!));
+            if (FileDoubts.OfVariable(name, puts[name].Value.Span, findsSecrets) is { } unfit)
+                Note(warnings, line, $"{name} {unfit}");
         }
 
         if (faults.Count > 0 && FormatGuess.AdviceFor(text, expectsJson: false) is { } advice)
@@ -100,4 +106,8 @@ internal static class EnvironmentRecords
         var text = Encoding.UTF8.GetString(bytes).TrimStart('\ufeff');
         return bytes.Count("\r\n"u8) == bytes.Count((byte)'\n') ? text.Replace("\r\n", "\n", StringComparison.Ordinal) : text;
     }
+
+    /// <summary>sops adds this line to a file whose values it has encrypted.</summary>
+    [GeneratedRegex(@"^sops_mac=ENC\[", RegexOptions.Multiline)]
+    private static partial Regex SopsMac();
 }

@@ -1,13 +1,21 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Framework.Secrets;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Data.Input;
 
-/// <summary>Recognises the files of a directory that are probably not meant to be stored as they are.</summary>
+/// <summary>Recognises the files and variables of a source that are probably not meant to be stored as they are.</summary>
 internal static class FileDoubts
 {
     private const string LeaveOut = "leave it out with --exclude or --tracked";
+
+    /// <summary>How much of a file is searched for settings with secrets.</summary>
+    private const int SearchedBytes = 1 << 20;
+
+    /// <summary>A longer value is no placeholder, and no single secret.</summary>
+    private const int LongestSetting = 4096;
 
     private static readonly PathPatterns s_leftovers = new(
     [
@@ -24,6 +32,17 @@ internal static class FileDoubts
     private static readonly PathPatterns s_templates =
         new([".env.example", ".env.sample", ".env.template", ".env.dist"]);
 
+    /// <summary>Their settings are examples or labels.</summary>
+    private static readonly PathPatterns s_texts = new(
+    [
+        "*.md", "*.rst", "*.adoc", "README*", "*.example", "*.example.*", "*.sample", "*.sample.*", "*.dist",
+        "locale/", "locales/", "i18n/", "translations/",
+    ]);
+
+    /// <summary>The reader of such a key expects ciphertext, and decrypts it itself.</summary>
+    private static readonly PathPatterns s_declaredCiphertext =
+        new(["*.age", "*.asc", "*.gpg", "*.pgp", "*.enc", "*.enc.*", "*.sops", "*.sops.*", "*.vault"]);
+
     /// <param name="name">The relative path of the file.</param>
     /// <param name="trims">The value of --trim.</param>
     /// <returns>The end of a sentence about the file, which shows none of its content. Null without a doubt.</returns>
@@ -31,8 +50,8 @@ internal static class FileDoubts
     {
         if (s_leftovers.Match(name, isDirectory: false)) return $"looks like an editor's leftover: {LeaveOut}";
         if (HasConflict(content.Span)) return "has the markers of a merge conflict: resolve it";
-        if (AgeIdentity.IsEncrypted(content.Span))
-            return IsTruncatedArmor(content.Span) ? "is a truncated file of age: encrypt the value again" : null;
+        if (AgeFile.Of(content.Span) is { } age) return OfAge(name, age);
+        if (ForeignCiphertext.Of(content.Span) is { } foreign) return IsMeant(name, foreign) ? null : foreign.Doubt;
         if (content.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
             return "is a pointer of Git LFS, not the file itself: run 'git lfs pull'";
         if (HasSecretName(name)) return $"looks like local secrets: encrypt it with age, or {LeaveOut}";
@@ -44,16 +63,60 @@ internal static class FileDoubts
         return JsonSyntax.BrokenLineOf(content) is { } line ? $"is not JSON: correct the error in line {line}" : null;
     }
 
+    /// <summary>As <see cref="Of"/>, for a variable of an environment file.</summary>
+    /// <param name="findsSecrets">If not, only ciphertext that `exec` cannot use is doubtful.</param>
+    public static string? OfVariable(string name, ReadOnlySpan<byte> value, bool findsSecrets)
+    {
+        const string Encrypt = "encrypt the value with 'age --armor', and put the armor between quotes";
+        if (AgeFile.Of(value) is { } age) return OfAge(name, age);
+        if (ForeignCiphertext.Of(value) is { } foreign) return foreign.Doubt;
+        if (!findsSecrets) return null;
+        if (SecretKeys.HasPrivateKey(value)) return $"contains a private key: {Encrypt}";
+        return IsPlainSecret(name, TextOf(value)) ? $"looks like a plain secret: {Encrypt}" : null;
+    }
+
+    /// <summary>Whether the name is that of an environment file with examples.</summary>
+    public static bool IsTemplate(string name) => s_templates.Match(name, isDirectory: false);
+
+    private static string? OfAge(string name, AgeFile file)
+    {
+        if (file.Damage is { } damage) return $"{damage}: encrypt the value again";
+        if (!file.HasPassphrase || s_declaredCiphertext.Match(name, isDirectory: false)) return null;
+        return "is encrypted with a passphrase, so no identity can decrypt it: encrypt it with 'age -R'";
+    }
+
+    /// <summary>A locked clone is never meant, and a file with the name of a secret needs age.</summary>
+    private static bool IsMeant(string name, ForeignCiphertext ciphertext) =>
+        ciphertext != ForeignCiphertext.GitCrypt && s_declaredCiphertext.Match(name, isDirectory: false)
+        && !SecretKeys.Matches(Encoding.UTF8.GetBytes(name));
+
     private static bool HasSecretName(string name) =>
-        s_secrets.Match(name, isDirectory: false) && !s_templates.Match(name, isDirectory: false);
+        s_secrets.Match(name, isDirectory: false) && !IsTemplate(name);
 
-    /// <summary>A certificate is public, although its name ends like that of a key.</summary>
-    private static bool HasPassword(string name, ReadOnlySpan<byte> content) =>
-        !content.IsEmpty && !content.StartsWith("-----BEGIN "u8) && !s_templates.Match(name, isDirectory: false)
-        && (SecretKeys.Matches(Encoding.UTF8.GetBytes(name)) || SecretKeys.AreIn(content));
+    private static bool HasPassword(string path, ReadOnlySpan<byte> content)
+    {
+        // A certificate is public, although its name ends like that of a key.
+        if (content.StartsWith("-----BEGIN "u8) || IsTemplate(path)) return false;
+        var (name, text) = (Path.GetFileName(path), TextOf(content));
+        if (SecretKeys.Matches(Encoding.UTF8.GetBytes(path)) && !IsLookAlike(name, text)) return true;
+        var suspects = SecretKeys.Suspects(text[..Math.Min(text.Length, ValueDiff.MaxBytes)]);
+        if (suspects.Any(suspect => !SecretSetting.IsHarmless(suspect.Name, suspect.Value))) return true;
+        return !s_texts.Match(path, isDirectory: false) && IsPlainSecret(name, text);
+    }
 
-    private static bool IsTruncatedArmor(ReadOnlySpan<byte> content) =>
-        !content.StartsWith("age-encryption.org/"u8) && content.IndexOf("-----END AGE ENCRYPTED FILE-----"u8) < 0;
+    /// <summary>Such as the file PASSWORD_MIN_LENGTH. A file in a folder of secrets is none.</summary>
+    private static bool IsLookAlike(string name, string text) => text.Length == 0
+        || (EnvironmentSyntax.IsName(name) && SecretKeys.Matches(Encoding.UTF8.GetBytes(name))
+            && IsSetting(text) && SecretSetting.IsHarmless(name, text));
+
+    private static bool IsPlainSecret(string name, string text) =>
+        (IsSetting(text) && EnvironmentSyntax.IsName(name) && SecretSetting.IsPlain(name, text))
+        || SecretText.HasSecret(text);
+
+    private static bool IsSetting(string text) => text.Length <= LongestSetting && !text.Contains('\n');
+
+    private static string TextOf(ReadOnlySpan<byte> content) =>
+        TextInput.Decode(content[..Math.Min(content.Length, SearchedBytes)]).Trim();
 
     private static bool HasConflict(ReadOnlySpan<byte> content) =>
         (content.StartsWith("<<<<<<< "u8) || content.IndexOf("\n<<<<<<< "u8) >= 0) && content.IndexOf("\n>>>>>>> "u8) >= 0;

@@ -19,6 +19,9 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     /// <summary>The real paths of the directories that are being read, from the root on. Each ends with a slash.</summary>
     private readonly List<string> _open = [];
 
+    /// <summary>The real path of each directory that was read, by its relative path.</summary>
+    private readonly Dictionary<string, string> _folders = [];
+
     /// <summary>Whether a text file of one line loses its line break and its byte order mark, which an editor has added.</summary>
     public bool Trims { get; init; }
 
@@ -42,6 +45,14 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     {
         Visit("");
         return _wanted;
+    }
+
+    /// <summary>Where a file would be: the real path of the last directory on its way, and its path below that.</summary>
+    public (string Folder, string Below) Locate(string name)
+    {
+        for (var end = name.LastIndexOf('/'); end > 0; end = name.LastIndexOf('/', end - 1))
+            if (_folders.TryGetValue(name[..end], out var real)) return (real, name[(end + 1)..]);
+        return (_folders[""], name);
     }
 
     private static string RealPathOf(string path)
@@ -84,6 +95,7 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (_open.Contains(real)) throw new IOException("it is a link to a directory that contains it. Delete it");
         _wanted.Charge(name.Length);
         _open.Add(real);
+        _folders[name] = Path.TrimEndingDirectorySeparator(real);
         var entries = Directory.GetFileSystemEntries(real).Select(entry => Path.GetFileName(entry)).Where(entry => entry != Skipped).ToList();
         if (entries.Count == 0) EmptyFolders.Add(name);
 

@@ -10,12 +10,10 @@ internal sealed class GitIndex
     private static readonly string[] s_hookVariables = ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"];
 
     private readonly HashSet<string> _folders = ["."];
+    private readonly HashSet<string> _notCheckedOut = [];
 
     /// <summary>It also has links, and the directories of submodules.</summary>
     public HashSet<string> Files { get; } = [];
-
-    /// <summary>Those that a sparse checkout leaves out.</summary>
-    public HashSet<string> NotCheckedOut { get; } = [];
 
     /// <exception cref="IOException">The directory is in no work tree, or git is missing or refuses it.</exception>
     public static async Task<GitIndex> ReadAsync(string directory, bool withSubmodules, CancellationToken cancellation)
@@ -36,13 +34,17 @@ internal sealed class GitIndex
     /// <summary>Whether git tracks this file, or a file below this directory.</summary>
     public bool Has(string path) => Files.Contains(path) || _folders.Contains(path);
 
+    /// <summary>Whether a sparse checkout leaves out this file, or a submodule or a link on the way to it.</summary>
+    public bool LeavesOut(string path) =>
+        _notCheckedOut.Contains(path) || (path.LastIndexOf('/') is > 0 and var end && LeavesOut(path[..end]));
+
     private void Add(byte[] list)
     {
         foreach (var entry in Encoding.UTF8.GetString(list).Split('\0', StringSplitOptions.RemoveEmptyEntries))
         {
             var path = entry[2..];
             Files.Add(path);
-            if (entry[0] == 'S') NotCheckedOut.Add(path);
+            if (entry[0] == 'S') _notCheckedOut.Add(path);
             while (path.LastIndexOf('/') is > 0 and var end) _folders.Add(path = path[..end]);
         }
     }

@@ -15,6 +15,14 @@ internal sealed partial class PathPatterns(string[] patterns)
         return path.LastIndexOf('/') is > 0 and var end && Match(path[..end], isDirectory: true);
     }
 
+    /// <summary>As a sparse checkout selects: the last pattern for the path decides, or else its directory. ! negates.</summary>
+    public bool Select(string path, bool isDirectory)
+    {
+        var last = Array.FindLast(patterns, pattern => Matches(pattern.TrimStart('!'), path, isDirectory));
+        if (last is not null) return !last.StartsWith('!');
+        return path.LastIndexOf('/') is > 0 and var end && Select(path[..end], isDirectory: true);
+    }
+
     private static bool Matches(string pattern, string path, bool isDirectory)
     {
         if (pattern.EndsWith('/') && !isDirectory) return false;

@@ -1,6 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Secrets;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -13,10 +15,9 @@ internal sealed class AgeIdentity
 
     private readonly PipedProgram _age;
     private readonly string _path;
+    private readonly IdentityFile _file;
 
-    private AgeIdentity(PipedProgram age, string path) => (_age, _path) = (age, path);
-
-    private static ReadOnlySpan<byte> Blanks => " \t\r\n"u8;
+    private AgeIdentity(PipedProgram age, string path) => (_age, _path, _file) = (age, path, new(path, age));
 
     public static Option<string?> Option() =>
         Parameters.Text(OptionName, "FILE", "decrypt the values that are encrypted with age, with this identity file");
@@ -46,31 +47,37 @@ internal sealed class AgeIdentity
         }
     }
 
-    /// <summary>Whether a value begins as age's binary format does, or as its ASCII armor.</summary>
-    public static bool IsEncrypted(ReadOnlySpan<byte> value) =>
-        value.StartsWith("age-encryption.org/v1\n"u8) || IsArmored(value);
+    /// <summary>Whether a value is a file of age, even a damaged one.</summary>
+    public static bool IsEncrypted(ReadOnlySpan<byte> value) => AgeFile.Of(value) is not null;
 
     /// <summary>Returns the clear text of an encrypted value.</summary>
     /// <exception cref="KvException">It is damaged, or is not for this identity.</exception>
     public async Task<byte[]> DecryptAsync(ReadOnlyMemory<byte> value, CancellationToken cancellation)
     {
+        var file = AgeFile.Of(value.Span) ?? new AgeFile(value);
+        if (file.Damage is { } damage) throw Failure($"cannot decrypt the value: it {damage}", "encrypt the value again");
         try
         {
-            // age refuses the blank lines that pasting leaves around the armor.
-            var input = IsArmored(value.Span) ? value.Trim(Blanks) : value;
-            return await _age.RunAsync(["--decrypt", "--identity", _path], input, cancellation);
+            if (await _file.KeysAsync(cancellation) is not { } keys)
+                return await _age.RunAsync(["--decrypt", "--identity", _path], file.Binary, cancellation);
+            using var input = new MemoryFile(file.Binary.Span);
+            return await _age.RunAsync(["--decrypt", "--identity", "-", input.Location], keys, cancellation);
         }
-        catch (IOException failure)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            var advice = failure.Message.Contains("no identity matched", StringComparison.Ordinal)
-                ? $"give another identity, or encrypt the value for the recipient that 'age-keygen -y {_path}' prints"
-                : $"check that '{_path}' is an identity file, and encrypt the value again if it is damaged";
-            throw Failure($"cannot decrypt the value: {failure.Message}", advice);
+            throw Failure($"cannot decrypt the value: {failure.Message}", AdviceFor(file, failure.Message));
         }
     }
 
-    private static bool IsArmored(ReadOnlySpan<byte> value) =>
-        value.TrimStart(Blanks).StartsWith("-----BEGIN AGE ENCRYPTED FILE-----"u8);
+    private string AdviceFor(AgeFile file, string cause)
+    {
+        if (file.HasPassphrase) return "it has a passphrase: encrypt it for a recipient instead, with 'age -R'";
+        if (cause.Contains("passphrase", StringComparison.Ordinal))
+            return $"type the passphrase of '{_path}' on a terminal; a service needs an identity without one";
+        return cause.Contains("no identity matched", StringComparison.Ordinal)
+            ? $"give another identity, or encrypt the value for the recipient that 'age-keygen -y {_path}' prints"
+            : $"check that '{_path}' is an identity file, and encrypt the value again if it is damaged";
+    }
 
     private static KvException Failure(string message, string advice) =>
         new(KvError.BadFile, message) { Advice = advice };

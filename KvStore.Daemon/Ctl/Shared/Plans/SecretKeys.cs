@@ -2,6 +2,8 @@ using System.CommandLine;
 using System.Text;
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Secrets;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
 
@@ -30,17 +32,22 @@ internal static partial class SecretKeys
     public static bool HasPrivateKey(ReadOnlySpan<byte> value) =>
         value.IndexOf("PRIVATE KEY-----"u8) >= 0 || value.IndexOf("AGE-SECRET-KEY-1"u8) >= 0;
 
-    /// <summary>Looks for a private key, a URL with a password, and a variable with the name of a secret.</summary>
+    /// <summary>Whether a value needs a mask. A needless mask does no harm, so a variable's name is enough.</summary>
     public static bool AreIn(ReadOnlySpan<byte> value)
     {
-        var text = Encoding.Latin1.GetString(value[..Math.Min(value.Length, ValueDiff.MaxBytes)]);
-        return HasPrivateKey(value) || UrlWithPassword().IsMatch(text)
-            || Assignment().Matches(text).Any(match => Matches(Encoding.Latin1.GetBytes(match.Groups[1].Value)));
+        var text = TextInput.Decode(value[..Math.Min(value.Length, ValueDiff.MaxBytes)]);
+        return HasPrivateKey(value) || Suspects(text).Any() || SecretText.HasSecret(text);
     }
 
-    [GeneratedRegex(@"^(?:export )?([A-Z_][A-Z0-9_]*)=[^\s$]", RegexOptions.Multiline)]
+    /// <summary>The variables in a text that have the names of secrets, and the passwords of its URLs.</summary>
+    public static IEnumerable<(string Name, string Value)> Suspects(string text) => Assignment().Matches(text)
+        .Select(match => (Name: match.Groups[1].Value, Value: match.Groups[2].Value.Trim().Trim('"', '\'')))
+        .Where(variable => Matches(Encoding.Latin1.GetBytes(variable.Name)))
+        .Concat(UrlWithPassword().Matches(text).Select(match => ("password", match.Groups[1].Value)));
+
+    [GeneratedRegex(@"^(?:export )?([A-Z_][A-Z0-9_]*)=([^\s$].{0,4095})", RegexOptions.Multiline)]
     private static partial Regex Assignment();
 
-    [GeneratedRegex(@"://[\w.%-]+:[^\s/@$<{]{1,256}@")]
+    [GeneratedRegex(@"://[\w.%-]+:([^\s/@$<{]{1,256})@")]
     private static partial Regex UrlWithPassword();
 }

@@ -26,6 +26,18 @@ internal sealed class FileDoubtsTests
     [TestCase("prod.env", "A=1\nDB_PASSWORD=x", "plain secret")]
     [TestCase("a", "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl", "truncated")]
     [TestCase("a.yaml", "<<<<<<< HEAD\na: 1\n=======\na: 2\n>>>>>>> main\n", "merge conflict")]
+    [TestCase("secrets/db_url", "https://hooks.example/abc", "plain secret")]
+    [TestCase("URL", "\0GITCRYPT\0abc", "git-crypt unlock")]
+    [TestCase("a.enc", "\0GITCRYPT\0abc", "git-crypt unlock")]
+    [TestCase("URL", "\ufeff$ANSIBLE_VAULT;1.1;AES256\n3031", "Ansible Vault")]
+    [TestCase("URL", "!vault |\n  $ANSIBLE_VAULT;1.1;AES256", "Ansible Vault")]
+    [TestCase("URL", "ENC[AES256_GCM,data:YWJj,type:str]\n", "sops")]
+    [TestCase("a.json", "{\"sops\": {\"mac\": \"ENC[AES256_GCM,data:YWJj]\"}}", "sops")]
+    [TestCase("secrets.enc.yaml", "sops:\n  mac: ENC[AES256_GCM,data:YWJj]", "sops")]
+    [TestCase("URL", "-----BEGIN PGP MESSAGE-----", "OpenPGP")]
+    [TestCase("URL", "U2FsdGVkX1+abc", "OpenSSL")]
+    [TestCase("URL", "ENC[PKCS7,MIIB]", "eyaml")]
+    [TestCase("URL", "encrypted:0123456789012345678901234567890123456789", "dotenvx")]
     public void A_doubtful_file_is_recognised(string name, string content, string doubt) =>
         Of(name, content).ShouldNotBeNull().ShouldContain(doubt);
 
@@ -38,8 +50,13 @@ internal sealed class FileDoubtsTests
     [TestCase(".env.example", "A=")]
     [TestCase(".gitignore", "*.swp")]
     [TestCase("ca.pem", "-----BEGIN CERTIFICATE-----")]
-    [TestCase("a.json", "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n")]
-    [TestCase(".env", "age-encryption.org/v1\n")]
+    [TestCase("a.json", AgeFileTests.Binary)]
+    [TestCase(".env", AgeFileTests.Binary)]
+    [TestCase("notes", "sops writes ENC[AES256_GCM,data:...], and Ansible $ANSIBLE_VAULT;1.1")]
+    [TestCase("volume", "encrypted: true")]
+    [TestCase("release", "-----BEGIN PGP SIGNED MESSAGE-----")]
+    [TestCase("licence.asc", "-----BEGIN PGP MESSAGE-----")]
+    [TestCase("shop.sops.yaml", "sops:\n  mac: ENC[AES256_GCM,data:YWJj]")]
     public void A_usual_or_encrypted_file_raises_no_doubt(string name, string content) =>
         Of(name, content).ShouldBeNull();
 

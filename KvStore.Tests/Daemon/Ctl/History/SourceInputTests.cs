@@ -1,3 +1,4 @@
+using KvStore.Tests.Daemon.Ctl.Data;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -11,6 +12,11 @@ internal sealed class SourceInputTests
     private const string Submodule = "git init -q shared; printf 31 > shared/timeout; git -C shared add .; "
         + "git -C shared -c user.name=test -c user.email=test@example.com commit -qm first; "
         + "git submodule -q add \"$PWD/shared\" shared";
+
+    private const string Commit = "git add .; git -c user.name=test -c user.email=test@example.com commit -qm files";
+
+    /// <summary>git then refuses the repository, as it does that of another user.</summary>
+    private const string Refused = "git config core.repositoryFormatVersion 99";
 
     private UndoScene _scene = null!;
     private string _folder = null!;
@@ -43,6 +49,74 @@ internal sealed class SourceInputTests
         run.Code.ShouldNotBe(0);
         run.Error.ShouldContain(advice);
         (await StoredAsync()).ShouldBe(["a/shared/timeout=30"]);
+    }
+
+    [TestCase($"cd a; {Submodule}; cd ..; {Commit}; rm -rf a; git sparse-checkout set web")]
+    [TestCase($"ln -s ../web a/shared; {Commit}; git sparse-checkout set web")]
+    [TestCase($"ln -s ../web a/shared; {Commit}; git sparse-checkout set --sparse-index web")]
+    [TestCase($"mv a b; ln -s b a; cp -r web b/shared; cp -r web b/own; {Commit}; git sparse-checkout set b/own")]
+    [TestCase($"cd a; git init -q; : > own; mv ../web shared; {Commit}; git sparse-checkout set none")]
+    [TestCase($"cp -r web a/shared; {Commit}; git sparse-checkout set web; {Refused}")]
+    [TestCase($"cp -r web a/shared; {Commit}; git sparse-checkout set --no-cone '/*' '!shared/'; {Refused}")]
+    public async Task A_prune_keeps_what_a_sparse_checkout_leaves_out(string script)
+    {
+        _scene.Put(_prefix + "a/shared/timeout", "30");
+        Sh($"git init -q; mkdir a web; : > web/timeout; {script}");
+        var run = await SyncAsync("--prune");
+        run.Code.ShouldBe(1);
+        run.Error.ShouldContain("sparse checkout");
+        (await StoredAsync()).ShouldBe(["a/shared/timeout=30"]);
+    }
+
+    [TestCase("git sparse-checkout set web")]
+    [TestCase(Refused)]
+    [TestCase($"git sparse-checkout set web; {Refused}")]
+    [TestCase($"git sparse-checkout set w; git sparse-checkout disable; {Refused}")]
+    public async Task A_deleted_file_is_pruned_in_any_checkout(string script)
+    {
+        foreach (var name in (string[])["old", "web/old/k"]) _scene.Put(_prefix + name, "deleted");
+        Sh($"git init -q; mkdir w web; touch w/k web/k; {Commit}; {script}");
+        (await SyncAsync("--prune", "--strict")).Code.ShouldBe(0);
+        (await StoredAsync()).ShouldNotContain(record => record.Contains("deleted"));
+    }
+
+    [TestCase("A=1\nDB_PASSWORD=hunter2", "--strict", "line 2: DB_PASSWORD looks like a plain secret")]
+    [TestCase("A=ENC[AES256_GCM,data:hunter2]", "--strict", "line 1: A is encrypted with sops")]
+    [TestCase("A='-----BEGIN AGE ENCRYPTED FILE-----'", "--strict", "line 1: A is a truncated file")]
+    [TestCase("sops_age=a\\nb\nsops_mac=ENC[AES256_GCM,data:YWJj]", "--format=env", "sops --decrypt")]
+    [TestCase("sops_age=a\\nb\nsops_mac=ENC[AES256_GCM,data:YWJj]", "--format=dotenv", "sops --decrypt")]
+    [TestCase("\0GITCRYPT\0abc", "--yes", "git-crypt unlock")]
+    [TestCase("$ANSIBLE_VAULT;1.1;AES256\n3031", "--yes", "Ansible Vault")]
+    public async Task An_env_file_with_a_plain_secret_or_unusable_ciphertext_is_refused(string text, string option, string cause)
+    {
+        await File.WriteAllTextAsync($"{_folder}/shop.env", text);
+        var run = await _scene.RunAsync("sync", $"{_folder}/shop.env", _prefix, option);
+        run.Code.ShouldBe(1);
+        run.Error.ShouldContain(cause);
+        run.Error.ShouldNotContain("hunter2");
+        (await StoredAsync()).ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task An_env_file_with_encrypted_secrets_passes_under_any_name()
+    {
+        await File.WriteAllTextAsync($"{_folder}/.env", $"PASSWORD_MIN_LENGTH=8\nDB_PASSWORD='{AgeFileTests.Armor}'\n");
+        var run = await _scene.RunAsync("sync", $"{_folder}/.env", _prefix, "--strict");
+        (run.Code, run.Error).ShouldBe((0, ""));
+    }
+
+    [Test]
+    public async Task JSON_says_whether_a_command_has_changed_anything()
+    {
+        Sh("echo A=1 > env");
+        string[] sync = ["sync", _folder, _prefix];
+        string[] import = ["import", $"{_folder}/env", "--format", "env", "--prefix", _prefix, "--if-absent"];
+        (await ChangedAsync([.. sync, "--plan"])).ShouldBeTrue();
+        foreach (var words in (string[][])[sync, import, [.. sync, "--prune"], ["delete", "--prefix", _prefix]])
+            (await ChangedAsync(words), await ChangedAsync(words)).ShouldBe((true, false), words[0]);
+
+        async Task<bool> ChangedAsync(string[] line) =>
+            (await _scene.RunAsync([.. line, "--json"])).Documents[^1].GetProperty("changed").GetBoolean();
     }
 
     [Test]
