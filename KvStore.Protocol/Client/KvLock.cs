@@ -65,6 +65,7 @@ public sealed class KvLock : IAsyncDisposable
 
     /// <summary>
     /// Is cancelled when the holder must stop: its record has changed, no renewal has succeeded for two thirds of the time to live, or it was released.
+    /// Reading this property checks the clock. After a stop or a suspend, a token that was read earlier may be a second late.
     /// </summary>
     public CancellationToken Lost => _keeper.Lost;
 

@@ -20,6 +20,7 @@ internal sealed class LeaseKeeper : IHeldLease
     private readonly ITimer _timer;
     private int _unanswered;
     private string _lastFailure = "no reply came";
+    private string? _lostReason;
     private bool _isRevoked;
 
     /// <param name="lockCheck">The check of a lock's record. A lock is lost when it fails, and also when renewals fail for too long.</param>
@@ -38,9 +39,16 @@ internal sealed class LeaseKeeper : IHeldLease
 
     public ulong Id { get; }
 
-    public CancellationToken Lost => _lost.Token;
+    public CancellationToken Lost
+    {
+        get
+        {
+            NoticeLoss();
+            return _lost.Token;
+        }
+    }
 
-    public string? LostReason { get; private set; }
+    public string? LostReason => NoticeLoss();
 
     public TimeSpan Remaining
     {
@@ -108,11 +116,17 @@ internal sealed class LeaseKeeper : IHeldLease
         if (isDue) _ = OwnThreads.Start(() => RenewAsync(nowMs));
     }
 
+    /// <summary>After a stop or a suspend, the holder may run before the timer. So its questions read the clock.</summary>
+    private string? NoticeLoss()
+    {
+        lock (_gate) return IsKept(BootClock.NowMs) ? null : _lostReason;
+    }
+
     private bool IsKept(long nowMs)
     {
         if (_client.IsDisposed) Lose("the client was closed");
         if (_isLock && nowMs >= _schedule.StopAtMs) Lose($"its lease could not be renewed in time: {_lastFailure}");
-        return LostReason is null;
+        return _lostReason is null;
     }
 
     private async Task RenewAsync(long sentMs)
@@ -153,9 +167,17 @@ internal sealed class LeaseKeeper : IHeldLease
     /// <summary>The callbacks of the token run on another thread, so that they cannot block the keeper.</summary>
     private void Lose(string reason)
     {
-        if (LostReason is not null) return;
-        LostReason = reason;
+        if (_lostReason is not null) return;
+        _lostReason = reason;
         _timer.Dispose();
-        _ = _lost.CancelAsync();
+        if (!_isLock || _isRevoked)
+        {
+            _ = _lost.CancelAsync();
+            return;
+        }
+
+        // A linked token learns of the loss by a callback, which must not wait for a thread of the pool.
+        _ = Task.Factory.StartNew(_lost.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        SpinWait.SpinUntil(() => _lost.IsCancellationRequested);
     }
 }
