@@ -58,13 +58,13 @@ internal static class LockRoutes
         HttpResponse? held = null;
         await request.FollowAsync(
             request.Key, new WatchOptions { IsKey = true, IsQueued = true },
-            async update => update.Records.Count > 0 || (held = await TryAcquireAsync(request)) is null, stop.Token);
+            async update => update.Records.Count > 0 || (held = await TryAcquireAsync(request, hasWaited: true)) is null, stop.Token);
 
         // The watch may have been without its primary when the time ran out.
-        return held ?? (request.Connection.HasEnded ? throw ApiErrors.Closing() : await TryAcquireAsync(request));
+        return held ?? (request.Connection.HasEnded ? throw ApiErrors.Closing() : await TryAcquireAsync(request, hasWaited: true));
     }
 
-    private static async Task<HttpResponse?> TryAcquireAsync(ApiRequest request)
+    private static async Task<HttpResponse?> TryAcquireAsync(ApiRequest request, bool hasWaited = false)
     {
         var (lease, sentMs) = (LeaseRoutes.NewLease(request), Environment.TickCount64);
         var holder = request.Body.IsEmpty ? Encoding.UTF8.GetBytes($"{request.Connection.Origin} over HTTP") : request.Body;
@@ -72,6 +72,10 @@ internal static class LockRoutes
         try
         {
             var revision = (await request.Calls.WriteAsync([LeaseRoutes.GrantOf(lease), put]))[0].Revision;
+
+            // A proxy drops the answer to a client that has ended its wait, so that client could not release the lock.
+            if (hasWaited && request.Connection.HasEnded)
+                throw new KvException(KvError.Cancelled, "the client has ended its wait, so the node releases the lock", Outcome.Unknown);
             return LeaseRoutes.Granted(lease with { Keys = 1, Fence = revision.Ticks, Value = holder }, sentMs) with { Headers = [EntityTag.Header(revision)] };
         }
         catch (KvException failure) when (failure.Code == KvError.ConditionFailed)

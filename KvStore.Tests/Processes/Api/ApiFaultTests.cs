@@ -62,6 +62,29 @@ internal sealed class ApiFaultTests
         (await api.SendAsync("POST /v1/add/counter?timeout=1m", null, id)).Expect(200)["sum"].ShouldBe("1");
     }
 
+    /// <summary>The followers hang, so the release and the waiter's last attempt are decided after the waiter has left.</summary>
+    [Test]
+    public async Task A_lock_that_is_granted_while_its_waiter_leaves_is_released()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Api);
+        using var api = cluster.Client();
+        var key = "";
+        await Eventually.HoldsAsync(async () =>
+            (await api.SendAsync($"DELETE /v1/keys/{key = $"{Guid.NewGuid()}"}")).Expect(200)["primary"] == "n1");
+        var lease = (await api.SendAsync($"POST /v1/locks/{key}?ttl=1h")).Expect(200)["lease"];
+        var wait = $"POST /v1/locks/{key}?ttl=1h&wait=2s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n";
+        using (await api.BeginAsync(wait))
+        {
+            await cluster.AwaitWatchersAsync(any: true);
+            foreach (var node in cluster.Nodes[1..]) node.Signal(BackgroundProcess.SigStop);
+            (await api.SendAsync($"DELETE /v1/locks/{key}?lease={lease}&timeout=2500ms")).Expect(504);
+        }
+
+        foreach (var node in cluster.Nodes[1..]) node.Signal(BackgroundProcess.SigCont);
+        await api.SendAsync($"DELETE /v1/locks/{key}?lease={lease}&timeout=1m");
+        await Eventually.HoldsAsync(async () => (await api.SendAsync($"POST /v1/locks/{key}")).Status == 200);
+    }
+
     [Test]
     public async Task A_node_without_a_cluster_says_so_on_every_route_that_needs_one()
     {
