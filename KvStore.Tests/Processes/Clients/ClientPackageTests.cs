@@ -105,6 +105,23 @@ internal sealed class ClientPackageTests
         errors.ShouldContain("Found 1 error");
     }
 
+    /// <summary>Without the flag, a later Node would load the ES module. Jest never does.</summary>
+    [Test]
+    public void A_CommonJS_program_compiles_and_runs()
+    {
+        File.WriteAllText($"{_directory}/common.cts", $$"""
+            import { readFileSync } from "node:fs";
+            import kvd = require("kvd-client");
+            const options = { token: readFileSync("shop.token", "utf8"), ca: readFileSync("ca.pem") };
+            const kv = new kvd.Client(["https://localhost:{{_cluster.ApiPorts[0]}}"], options);
+            kv.lock("shop/common", () => console.log(...Object.keys(kvd).sort()));
+            """);
+        Run("""
+            tsc --strict --module node16 --target es2022 node.d.ts common.cts
+            node $(node -p 'process.features.require_module ? "--no-experimental-require-module" : ""') common.cjs
+            """).ShouldBe("Client KvdError KvdRecord version\n");
+    }
+
     /// <summary>A busy machine only adds time, so the best of a few rounds counts.</summary>
     [Test]
     public async Task A_service_follows_its_configuration_leads_and_stops_within_a_second([Values] bool isPython, [Values] Outage outage)
