@@ -3,10 +3,12 @@
 
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
+import dns from "node:dns";
 import * as http from "node:http";
 import * as https from "node:https";
-import { hostname } from "node:os";
-import { emitWarning } from "node:process";
+import { isIP } from "node:net";
+import { hostname, uptime } from "node:os";
+import { emitWarning, platform } from "node:process";
 
 export const version = "0.5.0";
 
@@ -29,10 +31,22 @@ const RELEASE_MS = 2000;
 const HURRIED_MS = 300;
 /** So many ordinary requests run at once. So many connections to a node stay open, too. */
 const CONNECTIONS = 32;
+/** An idle connection ends after this time, before a firewall may forget it. */
+const IDLE_MS = 4000;
+/** A connection waits so long for a name lookup before it takes the last known addresses. */
+const HEAD_START_MS = 250;
+/** How often a holder looks whether its host was suspended. */
+const LOOK_MS = 200;
+/** The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1". */
+const SCHEMAS = new Map([
+  ["GET keys", "kvd.scan/1"], ["POST get", "kvd.read/1"],
+  ["POST leases/", "kvd.lease/1"], ["POST locks/", "kvd.lease/1"],
+]);
 const KEY_BYTES = 4096;
 const KEYS_PER_GET = 1000;
 const DAY_MS = 86_400_000;
 const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
+const FOREIGN = "but not an answer of kvd: check the URL, and any proxy on the way";
 const UNTRUSTED = "The option ca, or the file in NODE_EXTRA_CA_CERTS, must have the output of 'kvctl cluster ca'";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -45,9 +59,20 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * @typedef {import("./kvd.mjs").PutOptions} PutOptions
  * @typedef {import("./kvd.mjs").LeaseOptions} LeaseOptions
  * @typedef {Record<string, string | number | Uint8Array | null>} Query
- * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Reply
+ * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Response
+ * @typedef {Response & {documents: any[]}} Reply A response that is known to be kvd's.
  * @typedef {{timeoutMs?: number, signal?: AbortSignal}} Timing
- * @typedef {Timing & {headers?: Record<string, string>, body?: Uint8Array, waitMs?: number}} RequestOptions
+ * @typedef {Timing & RequestFields} RequestOptions
+ */
+
+/**
+ * @typedef {object} RequestFields
+ * @property {Record<string, string>} [headers]
+ * @property {Uint8Array} [body]
+ * @property {number} [waitMs]
+ * @property {number} [lines] So many documents has the answer to anything but a GET. The default is 1.
+ * @property {(late: Reply) => Promise<unknown>} [undo] Gets a success that arrives after the signal was aborted.
+ * @property {boolean} [isDetached] Whether the process may end meanwhile.
  */
 
 export class KvdError extends Error {
@@ -106,9 +131,10 @@ export class Client {
     const wanted = keys.map(key => ({ key: field(keyBytes(key)) }));
     const records = [];
     for (let first = 0; first < wanted.length; first += KEYS_PER_GET) {
-      const body = valueBytes(JSON.stringify(wanted.slice(first, first + KEYS_PER_GET)));
-      const reply = await this.#nodes.queued("POST", "get", { read: "quorum" }, { body, signal });
-      records.push(...documentsOf(reply).map(line => line.found ? recordOf(line) : null));
+      const part = wanted.slice(first, first + KEYS_PER_GET);
+      const body = valueBytes(JSON.stringify(part));
+      const reply = await this.#nodes.queued("POST", "get", { read: "quorum" }, { body, signal, lines: part.length });
+      records.push(...reply.documents.map(line => line.found ? recordOf(line) : null));
     }
     return records;
   }
@@ -130,7 +156,7 @@ export class Client {
   /** @param {string} key @param {Abortable} options @returns {Promise<boolean>} */
   async delete(key, options = {}) {
     const { signal } = only(options, "signal");
-    return documentsOf(await this.#write("DELETE", "keys/", { key: keyBytes(key) }, { signal }))[0].existed;
+    return (await this.#write("DELETE", "keys/", { key: keyBytes(key) }, { signal })).documents[0].existed;
   }
 
   /** @param {string} key @param {number | bigint} by @param {import("./kvd.mjs").AddOptions} options */
@@ -143,15 +169,16 @@ export class Client {
     const query = { key: keyBytes(key), by: amount("by", by), ttl: ttlOf(ttlMs), ...bounds };
     const reply = await unlessConditionFails(this.#write("POST", "add/", query, { signal }));
     if (reply === null) return null;
-    const [{ sum }] = documentsOf(reply);
+    const [{ sum }] = reply.documents;
     return Number.isSafeInteger(Number(sum)) ? Number(sum) : BigInt(sum);
   }
 
   /** @param {readonly import("./kvd.mjs").Operation[]} operations @param {Abortable} options */
   async batch(operations, options = {}) {
     const { signal } = only(options, "signal");
-    const body = valueBytes(JSON.stringify([operations].flat().map(encodeOperation)));
-    return await unlessConditionFails(this.#write("POST", "batch", {}, { body, signal })) !== null;
+    const encoded = [operations].flat().map(encodeOperation);
+    const request = { body: valueBytes(JSON.stringify(encoded)), signal, lines: encoded.length };
+    return await unlessConditionFails(this.#write("POST", "batch", {}, request)) !== null;
   }
 
   /** @param {string} prefix @param {Abortable} options */
@@ -163,7 +190,7 @@ export class Client {
     do {
       /** @type {Reply} */
       const reply = await this.#nodes.queued("GET", "keys", { ...query, cursor }, { signal });
-      yield* documentsOf(reply).map(recordOf);
+      yield* reply.documents.map(recordOf);
       cursor = reply.headers["kvd-cursor"] ?? null;
     } while (cursor !== null);
   }
@@ -183,7 +210,7 @@ export class Client {
       try {
         reply = await this.#nodes.request("GET", "keys", query, { ...known, signal });
         if (reply.status === 304) continue;
-        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal }) : documentsOf(reply).map(recordOf);
+        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal }) : reply.documents.map(recordOf);
         for await (const record of all) records.set(record.key, record);
       } catch (error) {
         if (last === null || !hasStatus(error, TRANSIENT)) throw error;
@@ -255,6 +282,57 @@ async function get(send, key, timing) {
 
 // Leases, locks and registrations
 
+/** A holder counts from before it sends, and stops a third early, so its time ends before the cluster's. */
+class Deadline {
+  #atMs;
+  #atUptimeMs;
+
+  /** @param {number} ttlMs */
+  constructor(ttlMs) {
+    this.#atMs = performance.now() + ttlMs * 2 / 3;
+    this.#atUptimeMs = uptimeMs() + ttlMs * 2 / 3;
+  }
+
+  /** The first clock is exact, and the second one advances while the host is suspended. */
+  get leftMs() {
+    return Math.min(this.#atMs - performance.now(), this.#atUptimeMs - uptimeMs());
+  }
+}
+
+function uptimeMs() {
+  try {
+    return uptime() * 1000;
+  } catch {
+    // A sandbox may hide it.
+    return performance.now();
+  }
+}
+
+/**
+ * Aborts the controller when no time is left. A timer is late after a blocked loop, a stop or a suspend, so each
+ * question to the signal reads the clock, too.
+ * @param {AbortController} lost @param {() => number} leftMs
+ */
+function abortOnExpiry(lost, leftMs) {
+  const { signal } = lost;
+  let hasExpired = false;
+  const look = () => {
+    if (hasExpired || leftMs() > 0) return;
+    hasExpired = true;
+    lost.abort();
+  };
+  for (const name of ["aborted", "reason", "throwIfAborted"]) {
+    const get = () => {
+      look();
+      return Reflect.get(Object.getPrototypeOf(signal), name, signal);
+    };
+    Object.defineProperty(signal, name, { get, configurable: true });
+  }
+  (async () => {
+    while (await sleep(Math.max(1, Math.min(leftMs(), LOOK_MS)), signal)) look();
+  })();
+}
+
 /** Has a lease, which it renews in the background until its release. */
 class Holder {
   #nodes;
@@ -264,6 +342,7 @@ class Holder {
   /** @type {string | null} */
   #lease = null;
   #lost = new AbortController();
+  #deadline = new Deadline(0);
 
   /** @param {Nodes} nodes @param {string} name @param {unknown} work @param {LeaseOptions} options */
   constructor(nodes, name, work, options) {
@@ -273,6 +352,7 @@ class Holder {
     this.#key = keyBytes(name);
     this.#ttlMs = milliseconds("ttlMs", ttlMs, 2000, 30 * DAY_MS);
     this.#signal = signal;
+    nodes.prepareFailover();
   }
 
   /** @template H, T @param {H} held @param {(held: H) => T | Promise<T>} work */
@@ -294,21 +374,25 @@ class Holder {
     const timeoutAfter = (pollMs = 0) => waitMs <= 0 ? usualMs
       : Math.min(usualMs, Math.max(0, until - performance.now() - pollMs) + OVERTIME_MS - HURRIED_MS);
     const query = { key: this.#key, ttl: duration(this.#ttlMs) };
+    let isUnknown = false;
     for (let pollMs = 0; ; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
       try {
         // After a lost response, the lock of that attempt blocks the next until its time to live ends.
         const options = { body: valueBytes(hostname()), waitMs: pollMs, timeoutMs: timeoutAfter(pollMs), signal };
-        const reply = await this.#nodes.request("POST", "locks/", query, options);
-        const [{ lease, fence }] = documentsOf(reply);
+        const reply = await this.#nodes.request("POST", "locks/", query, { ...options, undo: this.#giveBack });
+        const [{ lease, fence }] = reply.documents;
         const { check } = new KvdRecord(keyText(this.#key), options.body, revisionOf(reply));
         return { ...await this.#keep("locks/", lease, timeoutAfter()), fence: BigInt(fence), check };
       } catch (error) {
-        if (hasStatus(error, [412])) {
+        if (!(error instanceof KvdError) || error === signal?.reason) throw error;
+        isUnknown ||= error.outcome === "unknown";
+        if (isUnknown) error.outcome = "unknown";
+        if (error.code === "condition_failed") {
           const timing = { timeoutMs: timeoutAfter(), signal };
           const record = await get(this.#nodes.request, this.#key, timing).catch(() => null);
           if (record?.lease === null) throw new KvdError("condition_failed", NOT_A_LOCK, 412, "not_applied");
         }
-        if (!hasStatus(error, [...TRANSIENT, 409, 412]) || performance.now() >= until) throw error;
+        if (!(hasStatus(error, TRANSIENT) || isConflict(error)) || performance.now() >= until) throw error;
       }
     }
   }
@@ -320,22 +404,30 @@ class Holder {
         await this.#assertRecord(value, { signal: this.#signal });
         break;
       } catch (error) {
-        if (hasStatus(error, [409, 412]) && performance.now() < until) continue;
+        if (isConflict(error) && performance.now() < until) continue;
         await this.#release(true);
         throw error;
       }
     }
-    const registration = { problem: /** @type {KvdError | null} */ (null) };
+    /** @type {KvdError | null} */
+    let problem = null;
     const timing = { timeoutMs: this.#ttlMs * 2 / 5, signal: this.#lost.signal };
     this.#repeat(async () => {
-      const problem = await this.#assertRecord(value, timing).then(() => null, error => error);
-      if (!timing.signal.aborted) registration.problem = problem;
+      const result = await this.#assertRecord(value, timing).then(() => null, error => error);
+      if (!timing.signal.aborted) problem = result;
     });
-    return registration;
+    const isOverdue = () => !timing.signal.aborted && this.#deadline.leftMs <= 0;
+    return {
+      get problem() {
+        if (problem !== null || !isOverdue()) return problem;
+        return new KvdError("deadline_exceeded", "the registration was not renewed in time");
+      },
+    };
   }
 
   /** @param {Uint8Array} body @param {Timing} timing */
   async #assertRecord(body, timing) {
+    const deadline = new Deadline(this.#ttlMs);
     if (this.#lease !== null) {
       await this.#ask("PUT", "leases/", timing).catch(error => {
         if (error?.code !== "lease_gone") throw error;
@@ -352,6 +444,7 @@ class Holder {
     } else if (record.lease !== this.#lease) {
       throw new KvdError("condition_failed", "another client has registered the key", 412, "not_applied");
     }
+    this.#deadline = deadline;
   }
 
   /**
@@ -361,23 +454,26 @@ class Holder {
   async #keep(path, id, firstTimeoutMs) {
     const lost = this.#lost = new AbortController();
     this.#lease = id;
-    /** @type {ReturnType<typeof setTimeout> | undefined} */
-    let expiry;
-    lost.signal.addEventListener("abort", () => clearTimeout(expiry));
     /** @param {number} mostMs @param {AbortSignal} [signal] */
     const renew = async (mostMs, signal) => {
-      // The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
-      const stopAt = performance.now() + this.#ttlMs * 2 / 3;
+      const deadline = new Deadline(this.#ttlMs);
       await this.#ask("PUT", path, { timeoutMs: Math.min(mostMs, this.#ttlMs * 2 / 5), signal });
-      clearTimeout(expiry);
-      if (!lost.signal.aborted) expiry = setTimeout(() => lost.abort(), stopAt - performance.now());
+      if (!lost.signal.aborted) this.#deadline = deadline;
     };
-    // The request may have waited, so only a renewal tells from when the time to live counts.
-    await renew(firstTimeoutMs, this.#signal).catch(async error => {
+    try {
+      // The request may have waited, so only a renewal tells from when the time to live counts. If the answer was
+      // read too late, the work would miss the event "abort".
+      await renew(firstTimeoutMs, this.#signal);
+      if (this.#deadline.leftMs <= LOOK_MS) await renew(firstTimeoutMs, this.#signal);
+      if (this.#deadline.leftMs <= LOOK_MS) throw new KvdError("deadline_exceeded", "renewals take too long for ttlMs");
+    } catch (error) {
+      // The grant was applied, and the release may fail.
+      if (error instanceof KvdError) error.outcome = "unknown";
       await this.#release(true);
       throw error;
-    });
-    this.#repeat(() => renew(Infinity, lost.signal).catch(error => hasStatus(error, TRANSIENT) || lost.abort(error)));
+    }
+    abortOnExpiry(lost, () => this.#deadline.leftMs);
+    this.#repeat(() => renew(Infinity, lost.signal).catch(error => isRefusal(error) && lost.abort(error)));
     return { id, lost: lost.signal };
   }
 
@@ -392,18 +488,30 @@ class Holder {
    */
   async #release(isHurried) {
     this.#lost.abort();
-    /** @param {number} mostMs @param {AbortSignal} [signal] */
-    const revoke = (mostMs, signal) => this.#ask("DELETE", "leases/", {
-      timeoutMs: Math.min(mostMs, this.#nodes.timeoutMs), signal,
-    }).then(() => true, error => !hasStatus(error, TRANSIENT));
-    if (this.#lease === null || await revoke(HURRIED_MS) || isHurried) return;
-    await revoke(Math.max(RELEASE_MS, this.#ttlMs / 10) - HURRIED_MS, this.#signal);
+    const lease = this.#lease;
+    if (lease === null || await this.#revoke(lease, HURRIED_MS, {})) return;
+    const signal = this.#signal;
+    if (!isHurried) await this.#revoke(lease, Math.max(RELEASE_MS, this.#ttlMs / 10) - HURRIED_MS, { signal });
+    if (isHurried || signal?.aborted) this.#revoke(lease, Infinity, { isDetached: true });
   }
+
+  /**
+   * Resolves to whether the cluster has answered.
+   * @param {string} lease @param {number} mostMs @param {RequestOptions} options
+   */
+  #revoke(lease, mostMs, options) {
+    const limited = { ...options, timeoutMs: Math.min(mostMs, this.#nodes.timeoutMs) };
+    return this.#nodes.request("DELETE", "leases/", { key: this.#key, lease }, limited).then(() => true, isRefusal);
+  }
+
+  /** @param {Reply} grant */
+  #giveBack = grant => this.#revoke(grant.documents[0].lease, Infinity, { isDetached: true });
 
   /** @param {Timing} timing @returns {Promise<string>} */
   async #newLease(timing) {
-    const reply = await this.#nodes.request("POST", "leases/", { key: this.#key, ttl: duration(this.#ttlMs) }, timing);
-    return documentsOf(reply)[0].lease;
+    const query = { key: this.#key, ttl: duration(this.#ttlMs) };
+    const reply = await this.#nodes.request("POST", "leases/", query, { ...timing, undo: this.#giveBack });
+    return reply.documents[0].lease;
   }
 
   /** @param {string} method @param {string} path @param {RequestOptions} options */
@@ -416,9 +524,8 @@ class Holder {
 
 /** Sends requests to the nodes of a cluster. */
 class Nodes {
-  #urls;
+  #endpoints;
   #headers;
-  #agents;
   #node = 0;
   #running = 0;
   /** @type {Set<() => void>} */
@@ -433,11 +540,17 @@ class Nodes {
     if (ca !== undefined && !new TextDecoder().decode(valueBytes(ca)).includes("-----BEGIN CERTIFICATE-----")) {
       throw new TypeError("the option ca must be the output of 'kvctl cluster ca', not the name of a file");
     }
-    this.#urls = urls.map(url => url.replace(/\/$/, ""));
+    this.#endpoints = urls.map(url => new Endpoint(url, ca));
     this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : {};
-    const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS };
-    this.#agents = { plain: new http.Agent(pooling), secure: new https.Agent({ ...pooling, ca }) };
     this.timeoutMs = timeoutMs;
+  }
+
+  /** Looks up all unknown names. Node runs only two lookups at once, so they start in the order of their use. */
+  prepareFailover() {
+    const all = this.#endpoints;
+    for (const { name } of [...all.slice(this.#node), ...all.slice(0, this.#node)]) {
+      if (name.addresses.length === 0 && name.failure === null) name.lookUp();
+    }
   }
 
   /**
@@ -469,35 +582,60 @@ class Nodes {
     const waitUntil = performance.now() + (waitMs ?? 0);
     const headers = { ...this.#headers, ...options.headers, "Content-Length": body.length };
     deadline ??= waitUntil + timeoutMs;
+    const { undo, isDetached } = options;
+    /** @param {Response} response */
+    const check = response => answerOf(`${method} ${path}`, options, response);
+    const onLate = undo && (/** @param {Response} response */ response => undo(check(response)));
     let isUnknown = false;
+    let untried = this.#endpoints.length;
     for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
       const [node, now] = [this.#node, performance.now()];
       const waitLeftMs = Math.max(0, waitUntil - now);
       // The node answers by its own timeout. The margin of a quarter lets that answer arrive.
       const limitMs = Math.max(1, Math.min(timeoutMs / 3, 60_000, (deadline - now - waitLeftMs) / 1.25));
       const timing = { timeout: duration(limitMs), wait: waitMs === undefined ? null : duration(waitLeftMs) };
-      const url = `${this.#urls[node]}/v1/${path}?${encode({ ...query, ...timing })}`;
-      const agent = url.startsWith("https") ? this.#agents.secure : this.#agents.plain;
+      const target = `/v1/${path}?${encode({ ...query, ...timing })}`;
+      const endpoint = this.#endpoints[node];
       try {
-        const reply = await attempt(url, { method, headers, agent }, body, limitMs * 1.25, waitLeftMs, signal);
-        if ([200, 304].includes(reply.status) || (reply.status === 404 && reply.headers.etag)) return reply;
-        throw errorOf(reply);
+        if (endpoint.name.addresses.length === 0) await this.#firstLookup(endpoint.name, limitMs, options);
+        const limits = { limitMs: limitMs * 1.25, waitMs: waitLeftMs, signal, isDetached, onLate };
+        return check(await endpoint.attempt(method, target, headers, body, limits));
       } catch (error) {
         signal?.throwIfAborted();
         if (!(error instanceof KvdError)) throw error;
         isUnknown ||= error.outcome === "unknown";
-        const isTransient = TRANSIENT.includes(error.status);
-        if (isTransient) this.#node = (node + 1) % this.#urls.length;
+        untried--;
+        // A firewall may have dropped the others too. After a proxy's page, kvd's answer may still follow.
+        if (["connection_lost", "http_error"].includes(error.code)) endpoint.closeIdle();
+        if (!isRefusal(error)) this.#node = (node + 1) % this.#endpoints.length;
+        const mayPass = TRANSIENT.includes(error.status) || (error.code === "http_error" && untried > 0);
         // An attempt with hardly any time would only hide this error.
-        if (!isTransient || performance.now() + pauseMs >= deadline - Math.min(timeoutMs / 10, 1000)) {
-          const outcome = isUnknown && !VERDICTS.includes(error.code) ? "unknown" : "not_applied";
+        if (!mayPass || performance.now() + pauseMs >= deadline - Math.min(timeoutMs / 10, 1000)) {
+          const isVerdict = VERDICTS.includes(error.code) && "Idempotency-Key" in headers;
+          const outcome = isUnknown && !isVerdict ? "unknown" : "not_applied";
           error.outcome = isWrite(method, path) ? outcome : null;
           throw error;
         }
       }
-      await sleep(pauseMs * (1 + Math.random()) / 2, signal);
+      await sleep(pauseMs * (1 + Math.random()) / 2, signal, isDetached);
     }
   };
+
+  /**
+   * While no node's address is known, a lookup may take the client's whole timeout.
+   * @param {Name} name @param {number} limitMs @param {RequestOptions} options
+   */
+  async #firstLookup(name, limitMs, { signal, isDetached }) {
+    const began = performance.now();
+    const done = name.lookUp();
+    while (await sleep(Math.min(HEAD_START_MS, limitMs), signal, isDetached, done)) {
+      this.prepareFailover();
+      const hasAlternative = this.#endpoints.some(other => other.name.addresses.length > 0);
+      if (performance.now() - began >= (hasAlternative ? limitMs : this.timeoutMs)) break;
+    }
+    if (name.addresses.length > 0) return;
+    throw new KvdError("unreachable", `${name.host}: the name lookup failed: ${name.failure?.message ?? "timed out"}`);
+  }
 
   /** @param {AbortSignal} [signal] @returns {Promise<void>} */
   #turn(signal) {
@@ -515,42 +653,183 @@ class Nodes {
   }
 }
 
-/**
- * It does without fetch, which cannot abort a TLS handshake, and so delays the end of the process.
- * @param {string} url @param {Parameters<typeof http.request>[1]} options @param {Uint8Array} body
- * @param {number} limitMs @param {number} waitMs @param {AbortSignal} [signal]
- * @returns {Promise<Reply>}
- */
-async function attempt(url, options, body, limitMs, waitMs, signal) {
-  signal?.throwIfAborted();
-  const isSecure = url.startsWith("https");
-  const request = (isSecure ? https : http).request(url, options);
-  let isOpen = false;
-  const giveUp = () => request.destroy(new Error("timed out"));
-  const timers = [setTimeout(giveUp, waitMs + limitMs), setTimeout(() => isOpen || giveUp(), limitMs)];
-  const forget = onAbort(signal, giveUp);
-  try {
-    return await new Promise((resolve, reject) => {
-      request.on("error", reject).on("socket", socket => {
-        isOpen = request.reusedSocket;
-        if (!isOpen) socket.once(isSecure ? "secureConnect" : "connect", () => { isOpen = true; });
-      }).on("response", response => {
-        /** @type {Uint8Array[]} */
-        const parts = [];
-        response.on("error", reject).on("data", part => parts.push(part)).on("end", () => resolve({
-          status: response.statusCode, headers: response.headers, body: new Uint8Array(Buffer.concat(parts)),
-        }));
-      }).end(body);
-    });
-  } catch (error) {
-    const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
-    const text = `${new URL(url).host}: ${message || code}`;
-    if (isOpen) throw new KvdError("connection_lost", text, 0, "unknown");
-    throw new KvdError("unreachable", /CERT|UNABLE_TO_VERIFY/.test(code) ? `${text}. ${UNTRUSTED}` : text);
-  } finally {
-    timers.forEach(clearTimeout);
-    forget();
+/** The addresses of a host. A lookup outlasts the attempt that began it, so that a slow one serves the next. */
+class Name {
+  /** @type {Error | null} */
+  failure = null;
+  /** @type {AbortSignal | undefined} */
+  #done;
+  #foundAt = -Infinity;
+
+  /** @param {string} host */
+  constructor(host) {
+    this.host = host;
+    this.addresses = isIP(host) ? [{ address: host, family: isIP(host) }] : [];
   }
+
+  /** Joins or begins a lookup. The signal is aborted at its end. */
+  lookUp() {
+    if (this.#done?.aborted === false) return this.#done;
+    const done = new AbortController();
+    this.#done = done.signal;
+    this.failure = null;
+    dns.lookup(this.host, { all: true, hints: platform === "win32" ? 0 : dns.ADDRCONFIG }, (failure, addresses) => {
+      this.failure = failure;
+      this.#foundAt = performance.now();
+      // The addresses outlast a failure of the name servers, but not the end of their name.
+      if (!failure) this.addresses = addresses;
+      else if (failure.code === "ENOTFOUND") this.addresses = [];
+      done.abort();
+    });
+    return done.signal;
+  }
+
+  /**
+   * Returns the option `lookup` of a request. It answers with the last known addresses after `patienceMs`.
+   * @param {number} patienceMs @returns {http.Lookup}
+   */
+  lookupWithin(patienceMs) {
+    return async (_, { all }, answer) => {
+      const isFresh = performance.now() - this.#foundAt < HEAD_START_MS;
+      await (isFresh || sleep(patienceMs, this.lookUp()));
+      const [first] = this.addresses;
+      if (!first) answer(this.failure ?? new Error("the name has no address"));
+      else if (all) answer(null, this.addresses);
+      else answer(null, first.address, first.family);
+    };
+  }
+}
+
+/** One URL and its connections. It does without fetch, which cannot abort a TLS handshake. */
+class Endpoint {
+  #url;
+  #isSecure;
+  #agent;
+
+  /** @param {string} url @param {Value | undefined} ca */
+  constructor(url, ca) {
+    this.#url = url.replace(/\/$/, "");
+    this.#isSecure = url.startsWith("https");
+    const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS, timeout: IDLE_MS };
+    this.#agent = this.#isSecure ? new https.Agent({ ...pooling, ca }) : new http.Agent(pooling);
+    this.name = new Name(new URL(url).hostname.replace(/^\[|]$/g, ""));
+  }
+
+  closeIdle() {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket.destroy();
+  }
+
+  /**
+   * Each step has the whole limit, so that a slow one does not fail the next.
+   * @param {string} method @param {string} target @param {object} headers @param {Uint8Array} body
+   * @param {{limitMs: number, waitMs: number, signal?: AbortSignal, isDetached?: boolean,
+   *   onLate?: (response: Response) => Promise<unknown>}} limits
+   * @returns {Promise<Response>}
+   */
+  async attempt(method, target, headers, body, { limitMs, waitMs, signal, isDetached, onLate }) {
+    signal?.throwIfAborted();
+    const lookup = this.name.lookupWithin(Math.min(HEAD_START_MS, limitMs / 4));
+    const options = { method, headers, agent: this.#agent, lookup };
+    const request = (this.#isSecure ? https : http).request(this.#url + target, options);
+    const watchdog = new Watchdog(request, this.#isSecure, limitMs, waitMs);
+    if (isDetached) request.on("socket", socket => socket.unref());
+    const response = responseTo(request, body).finally(() => watchdog.stop());
+    let forget = () => {};
+    try {
+      return await new Promise((resolve, reject) => {
+        response.then(resolve, reject);
+        forget = onAbort(signal, () => reject(new Error("aborted")));
+      });
+    } catch (error) {
+      if (signal?.aborted && watchdog.isOpen && onLate) await abandon(request, waitMs > 0, response.then(onLate));
+      else request.destroy(new Error("aborted"));
+      const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
+      const text = `${new URL(this.#url).host}: ${message || code}`;
+      if (watchdog.isOpen) throw new KvdError("connection_lost", text, 0, "unknown");
+      throw new KvdError("unreachable", /CERT|UNABLE_TO_VERIFY/.test(code) ? `${text}. ${UNTRUSTED}` : text);
+    } finally {
+      forget();
+    }
+  }
+}
+
+/** Ends a request if one of its steps takes too long. */
+class Watchdog {
+  /** Whether the request may have been sent. */
+  isOpen = false;
+  #request;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /** @param {http.Request} request @param {boolean} isSecure @param {number} limitMs @param {number} waitMs */
+  constructor(request, isSecure, limitMs, waitMs) {
+    this.#request = request;
+    const onOpen = () => {
+      this.isOpen = true;
+      this.#allow(waitMs + limitMs);
+    };
+    request.on("socket", socket => {
+      if (request.reusedSocket) return onOpen();
+      this.#allow(limitMs);
+      socket.once("connect", () => this.#allow(limitMs));
+      return socket.once(isSecure ? "secureConnect" : "connect", onOpen);
+    });
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+  }
+
+  /** @param {number} ms */
+  #allow(ms) {
+    this.stop();
+    const giveUp = () => this.#request.destroy(new Error("timed out"));
+    // After a blocked loop, timers run first. The second one lets Node read what has arrived meanwhile.
+    this.#timer = detached(setTimeout(() => {
+      this.#timer = detached(setTimeout(giveUp, 5));
+    }, ms));
+  }
+}
+
+/** @param {http.Request} request @param {Uint8Array} body @returns {Promise<Response>} */
+function responseTo(request, body) {
+  return new Promise((resolve, reject) => {
+    request.on("error", reject).on("upgrade", ({ statusCode, headers }, socket) => {
+      socket.destroy();
+      resolve({ status: statusCode, headers, body: new Uint8Array() });
+    }).on("response", response => {
+      /** @type {Uint8Array[]} */
+      const parts = [];
+      response.on("error", reject).on("data", part => parts.push(part)).on("end", () => resolve({
+        status: response.statusCode, headers: response.headers, body: new Uint8Array(Buffer.concat(parts)),
+      }));
+    }).end(body);
+  });
+}
+
+/**
+ * Lets an aborted request go on until its answer is undone. The caller waits a little, because its program may end
+ * next.
+ * @param {http.Request} request @param {boolean} isWaiting @param {Promise<unknown>} undone
+ */
+async function abandon(request, isWaiting, undone) {
+  if (!request.destroyed) {
+    // This ends the node's wait, and the node still answers. A proxy may drop that answer, though.
+    if (isWaiting) request.socket.end();
+    request.socket.unref();
+  }
+  const done = new AbortController();
+  undone.catch(() => {}).then(() => done.abort());
+  await sleep(HURRIED_MS, done.signal);
+}
+
+/**
+ * Lets the process end before the timer.
+ * @param {any} timer @returns {ReturnType<typeof setTimeout>}
+ */
+function detached(timer) {
+  timer.unref?.();
+  return timer;
 }
 
 /** @param {string} method @param {string} path */
@@ -587,18 +866,21 @@ function onAbort(signal, listener) {
 }
 
 /**
- * Resolves to false if the signal has ended the sleep.
- * @param {number} ms @param {AbortSignal} [signal] @returns {Promise<boolean>}
+ * Resolves to false if either signal has ended the sleep.
+ * @param {number} ms @param {AbortSignal} [signal] @param {boolean} [isDetached] @param {AbortSignal} [other]
+ * @returns {Promise<boolean>}
  */
-function sleep(ms, signal) {
+function sleep(ms, signal, isDetached, other) {
+  const isAborted = () => signal?.aborted || other?.aborted;
   return new Promise(resolve => {
     const wake = () => {
       clearTimeout(timer);
-      forget();
-      resolve(!signal?.aborted);
+      for (const forget of listening) forget();
+      resolve(!isAborted());
     };
-    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
-    const forget = onAbort(signal, wake);
+    const timer = setTimeout(wake, isAborted() ? 0 : ms);
+    const listening = [onAbort(signal, wake), onAbort(other, wake)];
+    if (isDetached) detached(timer);
   });
 }
 
@@ -753,20 +1035,70 @@ function encodeOperation(operation) {
 
 // Documents
 
-/** @param {Reply} reply */
-function errorOf(reply) {
-  try {
-    const [failure] = documentsOf(reply);
-    if (failure.schema === "kvd.error/1") {
-      // The advice for other failures is about retries, which the client has made already.
-      const advice = [400, 413].includes(reply.status) && failure.advice ? `: ${failure.advice}` : "";
-      return new KvdError(failure.error, failure.message + advice, reply.status, failure.outcome);
-    }
-  } catch {
-    // The body is not JSON.
+/**
+ * Returns kvd's success, and throws kvd's failure. It throws "http_error" for any other response.
+ * @param {string} route @param {RequestOptions} request @param {Response} response @returns {Reply}
+ */
+function answerOf(route, request, response) {
+  const { status, headers } = response;
+  const documents = route === "GET keys/" && status === 200 ? [] : documentsOf(response);
+  const reply = { ...response, documents };
+  if (status === 200 && isSuccess(route, request.lines ?? 1, reply)) return reply;
+  const known = pageHash(request.headers?.["If-None-Match"]);
+  if (status === 304 && known && known === pageHash(headers.etag)) return reply;
+  const [failure] = documents;
+  if (status >= 400 && failure?.schema === "kvd.error/1") {
+    if (route === "GET keys/" && status === 404 && failure.error === "not_found") return reply;
+    // The advice for other failures is about retries, which the client has made already.
+    const advice = [400, 413].includes(status) && failure.advice ? `: ${failure.advice}` : "";
+    throw new KvdError(failure.error, failure.message + advice, status, failure.outcome);
   }
-  // A proxy has answered, perhaps after it passed the request on.
-  return new KvdError("http_error", `status ${reply.status}`, reply.status, reply.status >= 500 ? "unknown" : null);
+  // A proxy may replace any answer, so the status does not tell whether it has passed the request on.
+  throw new KvdError("http_error", `status ${status}, ${FOREIGN}`, status, "unknown");
+}
+
+/**
+ * Whether the reply has all that kvd sends with a success of this route.
+ * @param {string} route @param {number} lines @param {Reply} reply
+ */
+function isSuccess(route, lines, reply) {
+  const { headers, documents } = reply;
+  const mediaType = headers["content-type"]?.split(";")[0];
+  if (["GET keys/", "PUT keys/", "POST locks/"].includes(route) && !revisionOf(reply)) return false;
+  if (route === "GET keys/") return "kvd-achieved" in headers && mediaType === "application/octet-stream";
+  if (documents.length === 0 && mediaType !== "application/x-ndjson") return false;
+  if (documents.some(document => document?.schema !== (SCHEMAS.get(route) ?? "kvd.write/1"))) return false;
+  return route === "GET keys" ? pageHash(headers.etag) !== undefined : documents.length === lines;
+}
+
+/**
+ * A body that is not JSON lines counts as the document null.
+ * @param {Response} response
+ */
+function documentsOf(response) {
+  try {
+    return utf8.decode(response.body).split("\n").filter(Boolean).map(line => JSON.parse(line));
+  } catch {
+    return [null];
+  }
+}
+
+/** Returns a listing's ETag without what a compressing proxy adds, and undefined for any other tag. */
+function pageHash(etag = "") {
+  return /"([0-9a-f]{32})\b/.exec(etag)?.[1];
+}
+
+/**
+ * Whether the request has failed for good. A proxy's page says nothing about that.
+ * @param {unknown} error
+ */
+function isRefusal(error) {
+  return !(error instanceof KvdError) || (!TRANSIENT.includes(error.status) && error.code !== "http_error");
+}
+
+/** @param {unknown} error */
+function isConflict(error) {
+  return isRefusal(error) && hasStatus(error, [409, 412]);
 }
 
 /** @param {unknown} error @param {number[]} statuses */
@@ -782,11 +1114,6 @@ async function unlessConditionFails(write) {
     if (error instanceof KvdError && error.code === "condition_failed") return null;
     throw error;
   }
-}
-
-/** @param {Reply} reply */
-function documentsOf(reply) {
-  return utf8.decode(reply.body).split("\n").filter(Boolean).map(line => JSON.parse(line));
 }
 
 /** @param {{key: Encoded, value: Encoded, revision: string, lease?: string}} line */

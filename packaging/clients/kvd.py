@@ -11,12 +11,15 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
+import ipaddress
 import json
 import math
+import mmap
 import numbers
 import os
 import random
 import re
+import selectors
 import socket
 import ssl
 import threading
@@ -24,8 +27,9 @@ import time
 import urllib.parse
 import uuid
 import warnings
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, TypeVar, Union
+from collections.abc import (AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping,
+                             Sequence)
+from typing import Any, Literal, NamedTuple, TypeVar, Union
 
 __version__ = "0.5.0"
 __all__ = ["AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Client", "KvdError", "Lease", "Lock",
@@ -47,15 +51,31 @@ _RELEASE_SECONDS = 2.0
 _HURRIED_SECONDS = 0.3
 # So many ordinary requests of an AsyncClient run at once. So many connections to a node stay open, too.
 _CONNECTIONS = 32
+# A connection waits so long for one address or name lookup before it tries another way, too (RFC 8305, section 5).
+_HEAD_START_SECONDS = 0.25
+# How long a name lookup may take while no node's address is known.
+_LOOKUP_SECONDS = 60.0
+# How often a wait looks for what cannot wake it, such as the end of a suspend.
+_LOOK_SECONDS = 0.2
+# The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1".
+_SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": "kvd.lease/1",
+            "POST locks/": "kvd.lease/1"}
+_HEAD_BYTES = 1 << 20
+_REPLY_BYTES = 1 << 28
 _KEY_BYTES = 4096
 _KEYS_PER_GET = 1000
 _NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
+_FOREIGN = ", but not an answer of kvd: check the URL, and any proxy on the way"
 _UNTRUSTED = ". ca_file must name the output of 'kvctl cluster ca'"
 
 _T = TypeVar("_T")
 _HeldT = TypeVar("_HeldT", bound="_Held")
 _BlockingT = TypeVar("_BlockingT", bound="_BlockingHeld")
 _Connection = Union["_SocketConnection", "_StreamConnection"]
+# A socket's family, and the argument of its `connect`.
+_Address = tuple[int, Any]
+_Undo = Callable[["_Reply", "_Scope"], Coroutine[Any, Any, None]]
+_CleanUp = Callable[["_Scope"], Coroutine[Any, Any, object]]
 # Returns the next items of a scan or a watch, and None at the end.
 _Pager = Callable[[], Coroutine[Any, Any, Union[list[_T], None]]]
 
@@ -119,8 +139,9 @@ class AsyncClient:
         wanted = [{"key": _field(_key(key))} for key in keys]
         records: list[Record | None] = []
         for first in range(0, len(wanted), _KEYS_PER_GET):
-            body = json.dumps(wanted[first:first + _KEYS_PER_GET]).encode()
-            reply = await self._nodes.request("POST", "get", {"read": "quorum"}, body=body)
+            part = wanted[first:first + _KEYS_PER_GET]
+            body = json.dumps(part).encode()
+            reply = await self._nodes.request("POST", "get", {"read": "quorum"}, body=body, lines=len(part))
             records += [_record_of(line) if line["found"] else None for line in reply.documents]
         return records
 
@@ -157,9 +178,9 @@ class AsyncClient:
 
         Returns False, and changes nothing, if a condition or a bound fails.
         """
-        body = json.dumps([_operation(operation) for operation in operations]).encode()
+        checked = [_operation(operation) for operation in operations]
         with _unless_condition_fails():
-            await self._write("POST", "batch", {}, body)
+            await self._write("POST", "batch", {}, json.dumps(checked).encode(), lines=len(checked))
             return True
         return False
 
@@ -206,9 +227,9 @@ class AsyncClient:
         return _record(key, reply.body, reply.revision, reply.headers.get("kvd-lease"))
 
     async def _write(self, method: str, path: str, query: Mapping[str, object], body: bytes = b"",
-                     condition: Mapping[str, str] | None = None) -> _Reply:
+                     condition: Mapping[str, str] | None = None, lines: int = 1) -> _Reply:
         headers = {**(condition or {}), "Idempotency-Key": str(uuid.uuid4())}
-        return await self._nodes.request(method, path, query, headers=headers, body=body)
+        return await self._nodes.request(method, path, query, headers=headers, body=body, lines=lines)
 
     def _scan(self, prefix: bytes, scope: _Scope | None = None) -> _Pager[Record]:
         cursor: str | None = ""
@@ -342,6 +363,34 @@ class _Watch:
         return records
 
 
+class _Deadline:
+    """The time of `_boot_time` until which a holder may trust its lease.
+
+    A timer would be late after a blocked loop, a stop or a suspend, so each question reads the clock. The memory is
+    shared, so a forked child sees the renewals and the release of its parent.
+    """
+
+    def __init__(self) -> None:
+        memory = memoryview(mmap.mmap(-1, 9))
+        self._time: Any = memory[:8].cast("d")
+        self._has_ended = memory[8:]
+
+    def move(self, to: float) -> None:
+        self._time[0] = to
+
+    def end(self) -> None:
+        self._has_ended[0] = True
+
+    def seconds_left(self) -> float:
+        return 0 if self._has_ended[0] else max(0, float(self._time[0]) - _boot_time())
+
+    def end_if_passed(self) -> bool:
+        """After it has returned True, no late renewal counts."""
+        if self.seconds_left() == 0:
+            self.end()
+        return bool(self._has_ended[0])
+
+
 class _Held:
     """Has a lease, which it renews in the background until its release."""
 
@@ -354,7 +403,9 @@ class _Held:
         self._owner = self._nodes.pool.owner
         self._closing = self._nodes.pool.closing
         self._released = _Scope()
+        self._deadline = _Deadline()
         self._background: object = None
+        self._nodes.pool.resolver.prepare_failover()
 
     async def release(self) -> None:
         """If the cluster does not answer soon, the lease expires. In a forked child, this does nothing."""
@@ -367,31 +418,54 @@ class _Held:
         await self._release(is_hurried=kind is not None and not issubclass(kind, Exception))
 
     def _stop(self) -> None:
+        self._deadline.end()
         self._released.cancel()
+
+    def _next_deadline(self) -> float:
+        """The holder counts from before it sends, and stops a third early, so its time ends before the cluster's."""
+        return _boot_time() + self._ttl * 2 / 3
+
+    async def _next_turn(self) -> bool:
+        """Waits for the next renewal, and returns whether to make it. Under gevent, a forked child comes here too."""
+        await self._nodes.runtime.sleep(self._ttl / 5, self._released)
+        return not self._released.is_cancelled and self._owner == self._nodes.pool.owner
 
     async def _release(self, is_hurried: bool) -> None:
         if self._owner != self._nodes.pool.owner:
             return
         self._stop()
-        if self._lease is not None and not await self._revoke(_HURRIED_SECONDS, _Scope()) and not is_hurried:
-            await self._revoke(max(_RELEASE_SECONDS, self._ttl / 10) - _HURRIED_SECONDS, self._closing)
+        lease = self._lease
+        try:
+            if lease is not None and not await self._revoke(lease, _HURRIED_SECONDS, _Scope()):
+                if not is_hurried:
+                    await self._revoke(lease, max(_RELEASE_SECONDS, self._ttl / 10) - _HURRIED_SECONDS, self._closing)
+                elif not self._closing.is_cancelled:
+                    self._nodes.detach(lambda scope: self._revoke(lease, math.inf, scope), grace=0)
+        except (asyncio.CancelledError, KeyboardInterrupt, SystemExit):
+            await self._nodes.clean_up(lambda scope: self._revoke(lease, math.inf, scope))
+            raise
         if self._closing.is_cancelled:
             self._nodes.pool.close_idle()
 
-    async def _revoke(self, timeout: float, scope: _Scope) -> bool:
+    async def _revoke(self, lease: str | None, timeout: float, scope: _Scope) -> bool:
         """Returns whether the cluster has answered."""
+        query = {"key": self._name, "lease": lease}
+        timeout = min(timeout, self._nodes.timeout)
         try:
-            await self._ask("DELETE", "leases/", min(timeout, self._nodes.timeout), scope)
+            await self._nodes.request("DELETE", "leases/", query, timeout=timeout, scope=scope)
         except KvdError as error:
-            return error.status not in _TRANSIENT
+            return _is_refusal(error)
         return True
 
-    async def _ask(self, method: str, path: str, timeout: float | None, scope: _Scope) -> None:
-        await self._nodes.request(method, path, {"key": self._name, "lease": self._lease}, timeout=timeout, scope=scope)
+    async def _give_back(self, grant: _Reply, scope: _Scope) -> None:
+        await self._revoke(grant.documents[0]["lease"], math.inf, scope)
+
+    async def _renew(self, path: str, timeout: float | None, scope: _Scope) -> None:
+        await self._nodes.request("PUT", path, {"key": self._name, "lease": self._lease}, timeout=timeout, scope=scope)
 
     async def _new_lease(self, timeout: float | None, scope: _Scope) -> str:
         query = {"key": self._name, "ttl": _duration(self._ttl)}
-        reply = await self._nodes.request("POST", "leases/", query, timeout=timeout, scope=scope)
+        reply = await self._nodes.request("POST", "leases/", query, timeout=timeout, scope=scope, undo=self._give_back)
         return str(reply.documents[0]["lease"])
 
 
@@ -401,7 +475,6 @@ class AsyncLease(_Held):
     id: str
     lost: asyncio.Event
     _renewal_path = "leases/"
-    _cancel_expiry: Callable[[], None] | None = None
 
     async def _grant(self) -> AsyncLease:
         await self._begin(await self._new_lease(None, self._closing), self._nodes.timeout)
@@ -409,38 +482,36 @@ class AsyncLease(_Held):
 
     async def _begin(self, lease: str, timeout: float) -> None:
         self.id = self._lease = lease
-        self.lost = self._nodes.runtime.event()
-        self._released = _Scope()
+        if self._released.is_cancelled:
+            self._released = _Scope()
+            self._deadline = _Deadline()
+        self.lost = self._nodes.runtime.lost(self._deadline)
         try:
             # The request may have waited, so only a renewal tells from when the time to live counts.
-            await self._renew(min(timeout, self._ttl * 2 / 5), self._closing)
-        except BaseException:
+            self._deadline.move(self._next_deadline())
+            await self._renew(self._renewal_path, min(timeout, self._ttl * 2 / 5), self._closing)
+        except BaseException as error:
+            if isinstance(error, KvdError):
+                # The grant was applied, and the release may fail.
+                error.outcome = "unknown"
             await self._release(is_hurried=True)
             raise
         self._background = self._nodes.runtime.spawn(self._keep())
 
     async def _keep(self) -> None:
-        while not self.lost.is_set():
+        while await self._next_turn() and not self.lost.is_set():
+            deadline = self._next_deadline()
             try:
-                await self._nodes.runtime.sleep(self._ttl / 5, self._released)
-                await self._renew(self._ttl * 2 / 5, self._released)
+                await self._renew(self._renewal_path, self._ttl * 2 / 5, self._released)
+                if not self._deadline.end_if_passed():
+                    self._deadline.move(deadline)
             except KvdError as error:
-                if error.status not in _TRANSIENT:
+                if _is_refusal(error):
                     self._stop()
 
-    async def _renew(self, timeout: float, scope: _Scope) -> None:
-        # The holder counts from before it sends, and stops a third early, so its time ends before the cluster's.
-        stop_at = time.monotonic() + self._ttl * 2 / 3
-        await self._ask("PUT", self._renewal_path, timeout, scope)
-        if self._cancel_expiry is not None:
-            self._cancel_expiry()
-        self._cancel_expiry = self._nodes.runtime.call_later(stop_at - time.monotonic(), self._stop)
-
     def _stop(self) -> None:
-        self.lost.set()
         super()._stop()
-        if self._cancel_expiry is not None:
-            self._cancel_expiry()
+        self.lost.set()
 
 
 class AsyncLock(AsyncLease):
@@ -462,19 +533,22 @@ class AsyncLock(AsyncLease):
             return min(self._nodes.timeout, rest) if wait > 0 else self._nodes.timeout
 
         poll = 0.0
+        is_unknown = False
         while True:
             try:
                 # After a lost response, the lock of that attempt blocks the next until its time to live ends.
-                reply = await self._nodes.request("POST", "locks/", query, body=holder, wait=poll,
+                reply = await self._nodes.request("POST", "locks/", query, body=holder, wait=poll, undo=self._give_back,
                                                   timeout=timeout_after(poll), scope=self._closing)
                 self.fence = int(reply.documents[0]["fence"])
                 self.check = _record(self._name, holder, reply.revision, None).check
                 await self._begin(reply.documents[0]["lease"], timeout_after(0))
                 return self
             except KvdError as error:
-                if error.status == 412 and await self._has_plain_record(timeout_after(0)):
-                    raise KvdError(error.code, _NOT_A_LOCK, error.status, error.outcome) from None
-                if error.status not in _TRANSIENT | {409, 412} or time.monotonic() >= until:
+                is_unknown = is_unknown or error.outcome == "unknown"
+                if error.code == "condition_failed" and await self._has_plain_record(timeout_after(0)):
+                    raise KvdError(error.code, _NOT_A_LOCK, error.status, "not_applied") from None
+                if not (error.status in _TRANSIENT or _is_conflict(error)) or time.monotonic() >= until:
+                    error.outcome = "unknown" if is_unknown else error.outcome
                     raise
             poll = max(0, min(_POLL_SECONDS, until - time.monotonic()))
 
@@ -490,8 +564,18 @@ class AsyncRegistration(_Held):
 
     def __init__(self, client: AsyncClient, key: str, value: str | bytes, ttl: float) -> None:
         super().__init__(client, key, ttl)
-        self.problem: KvdError | None = None
+        self._problem: KvdError | None = None
         self._value = _value(value)
+
+    @property
+    def problem(self) -> KvdError | None:
+        if self._problem is None and not self._released.is_cancelled and self._deadline.seconds_left() == 0:
+            return KvdError("deadline_exceeded", "the registration was not renewed in time")
+        return self._problem
+
+    @problem.setter
+    def problem(self, problem: KvdError | None) -> None:
+        self._problem = problem
 
     async def _start(self) -> AsyncRegistration:
         until = time.monotonic() + 2 * self._ttl
@@ -508,24 +592,24 @@ class AsyncRegistration(_Held):
         try:
             await self._assert_record(None, self._closing)
         except KvdError as error:
-            if is_last or error.status not in (409, 412):
+            if is_last or not _is_conflict(error):
                 raise
             return False
         return True
 
     async def _keep(self) -> None:
-        while not self._released.is_cancelled:
+        while await self._next_turn():
             try:
-                await self._nodes.runtime.sleep(self._ttl / 5, self._released)
                 await self._assert_record(self._ttl * 2 / 5, self._released)
                 self.problem = None
             except KvdError as error:
                 self.problem = self.problem if self._released.is_cancelled else error
 
     async def _assert_record(self, timeout: float | None, scope: _Scope) -> None:
+        deadline = self._next_deadline()
         try:
             if self._lease is not None:
-                await self._ask("PUT", "leases/", timeout, scope)
+                await self._renew("leases/", timeout, scope)
         except KvdError as error:
             if error.code != "lease_gone":
                 raise
@@ -540,6 +624,7 @@ class AsyncRegistration(_Held):
                            400, "not_applied")
         elif record.lease != self._lease:
             raise KvdError("condition_failed", "another client has registered the key", 412, "not_applied")
+        self._deadline.move(deadline)
 
 
 class _Acquiring(Coroutine[Any, Any, _HeldT]):
@@ -588,10 +673,9 @@ class Lease(_BlockingHeld):
 
     def __init__(self, lease: AsyncLease) -> None:
         super().__init__(lease)
-        lost: object = lease.lost
-        assert isinstance(lost, threading.Event)
+        lost: Any = lease.lost
         self.id = lease.id
-        self.lost = lost
+        self.lost: threading.Event = lost
 
 
 class Lock(Lease):
@@ -636,7 +720,8 @@ class _Scope:
     def aborting(self, abort: Callable[[], object]) -> Iterator[None]:
         self._aborts.add(abort)
         try:
-            self.check()
+            if self.is_cancelled:
+                abort()
             yield
         finally:
             self._aborts.discard(abort)
@@ -646,15 +731,109 @@ class _Scope:
             raise KvdError("cancelled", "the client was closed", 499, outcome) from None
 
 
+class _Name:
+    """The addresses of a URL. A lookup outlasts the attempt that began it, so that a slow one serves the next."""
+
+    def __init__(self, url: urllib.parse.SplitResult, runtime: _Threads | _Tasks) -> None:
+        self.addresses: list[_Address] = []
+        self.failure: Exception | None = None
+        self._runtime = runtime
+        self._host = url.hostname or ""
+        self._port = url.port or (443 if url.scheme == "https" else 80)
+        self._done: _Scope | None = None
+        with contextlib.suppress(ValueError):
+            family = socket.AF_INET if ipaddress.ip_address(self._host).version == 4 else socket.AF_INET6
+            if "%" not in self._host:
+                self.addresses = [(family, (self._host, self._port))]
+        self.is_literal = bool(self.addresses)
+
+    def look_up(self) -> _Scope:
+        """Joins or begins a lookup. The scope is cancelled at its end."""
+        if self._done is None or self._done.is_cancelled:
+            done = _Scope()
+            self.failure = None
+            self._runtime.in_thread(self._resolve, done.cancel)
+            self._done = done
+        return self._done
+
+    def _resolve(self) -> None:
+        try:
+            found = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM)
+            self.addresses = [(family, address) for family, *_, address in found]
+        except Exception as failure:
+            self.failure = failure
+            # The addresses outlast a failure of the name servers, but not the end of their name.
+            if isinstance(failure, socket.gaierror) and failure.errno != socket.EAI_AGAIN:
+                self.addresses = []
+
+
+class _Resolver:
+    def __init__(self, urls: Sequence[urllib.parse.SplitResult], runtime: _Threads | _Tasks) -> None:
+        self._names = [_Name(url, runtime) for url in urls]
+        self._runtime = runtime
+
+    def prepare_failover(self) -> None:
+        for name in self._names:
+            if not name.addresses and name.failure is None:
+                name.look_up()
+
+    async def addresses(self, node: int, limit: float, scope: _Scope) -> list[_Address]:
+        """Returns the last known addresses if the lookup is slow."""
+        name = self._names[node]
+        if name.is_literal:
+            return name.addresses
+        began = time.monotonic()
+        done = name.look_up()
+        await self._runtime.sleep(min(_HEAD_START_SECONDS, limit / 4), scope, done)
+        while not (name.addresses or done.is_cancelled or scope.is_cancelled):
+            self.prepare_failover()
+            has_alternative = any(other.addresses for other in self._names)
+            left = began + (limit if has_alternative else _LOOKUP_SECONDS) - time.monotonic()
+            if left <= 0:
+                break
+            await self._runtime.sleep(min(left, _LOOK_SECONDS), scope, done)
+        scope.check()
+        if addresses := name.addresses:
+            return addresses
+        raise OSError(f"the name lookup failed: {name.failure or 'timed out'}")
+
+
+class _Trust:
+    """Keeps the TLS context usable: gevent's patch replaces its class, which breaks the contexts made before."""
+
+    def __init__(self, ca_file: str | None) -> None:
+        self._context = ssl.create_default_context(cafile=ca_file)
+        self._ca_file = ca_file
+        self._ca: str | None = None
+        # A worker may have another directory or user.
+        if ca_file and os.path.isfile(ca_file):
+            with open(ca_file, encoding="ascii", errors="ignore") as file:
+                self._ca = file.read()
+
+    @property
+    def context(self) -> ssl.SSLContext:
+        if not isinstance(self._context, ssl.SSLContext):
+            self._context = ssl.create_default_context(cafile=None if self._ca else self._ca_file, cadata=self._ca)
+        return self._context
+
+
 class _Pool:
     """What belongs to one process or event loop. After a fork, a reply on a shared socket could reach the parent."""
 
-    def __init__(self, runtime: _Threads | _Tasks, nodes: int) -> None:
+    def __init__(self, runtime: _Threads | _Tasks, urls: Sequence[urllib.parse.SplitResult]) -> None:
         self.owner = runtime.owner()
         self.slots = runtime.slots()
         self.closing = _Scope()
         self.ordinary: set[_Scope] = set()
-        self.idle: list[list[_Connection]] = [[] for _ in range(nodes)]
+        self.idle: list[list[_Connection]] = [[] for _ in urls]
+        self.resolver = _Resolver(urls, runtime)
+
+    def take_idle(self, node: int) -> _Connection | None:
+        with contextlib.suppress(IndexError):
+            while not (connection := self.idle[node].pop()).is_quiet():
+                connection.close()
+            return connection
+        return None
 
     def close_idle(self, node: int | None = None) -> None:
         for connections in self.idle if node is None else [self.idle[node]]:
@@ -672,7 +851,7 @@ class _Nodes:
         if token and not token.strip().isprintable():
             raise ValueError("the token must be one line of text")
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else {}
-        self._tls = ssl.create_default_context(cafile=ca_file)
+        self._trust = _Trust(ca_file)
         self._node = 0
         self._pools: dict[object, _Pool] = {}
         self.timeout = timeout
@@ -683,7 +862,7 @@ class _Nodes:
         owner = self.runtime.owner()
         if owner not in self._pools:
             # Of the threads that come here together, all must get the same pool.
-            self._pools.setdefault(owner, _Pool(self.runtime, len(self._urls)))
+            self._pools.setdefault(owner, _Pool(self.runtime, self._urls))
             for other in [other for other in list(self._pools) if self.runtime.has_ended(other)]:
                 self._pools.pop(other, None)
         return self._pools[owner]
@@ -702,12 +881,35 @@ class _Nodes:
         if running:
             self.runtime.call_later(_HURRIED_SECONDS, cancel_running)
 
+    async def clean_up(self, work: _CleanUp) -> None:
+        """Runs work that a cancellation must not end. The caller waits a little, because its program may end next."""
+        await self.runtime.sleep(_HURRIED_SECONDS, self.detach(work, _HURRIED_SECONDS))
+
+    def detach(self, work: _CleanUp, grace: float) -> _Scope:
+        """After `grace`, the work ends with `close` or with its event loop. The result is cancelled at its end."""
+        scope, pool = _Scope(), self.pool
+        closing = pool.closing
+        until = time.monotonic() + grace
+
+        def hurry() -> None:
+            self.runtime.call_later(until - time.monotonic(), scope.cancel)
+
+        async def run() -> None:
+            with closing.aborting(hurry):
+                await work(scope)
+            if closing.is_cancelled:
+                pool.close_idle()
+
+        self.runtime.detach(run(), hurry, then=scope.cancel)
+        return scope
+
     async def request(self, method: str, path: str, query: Mapping[str, object], *,
                       headers: Mapping[str, str] | None = None, body: bytes = b"", wait: float | None = None,
-                      timeout: float | None = None, scope: _Scope | None = None) -> _Reply:
+                      timeout: float | None = None, scope: _Scope | None = None, lines: int = 1,
+                      undo: _Undo | None = None) -> _Reply:
         """A request with a scope belongs to a watch or a lease, and must not queue behind others."""
         timeout = self.timeout if timeout is None else timeout
-        request = _Request(method, path, query, {**self._headers, **(headers or {})}, body)
+        request = _Request(method, path, query, {**self._headers, **(headers or {})}, body, lines, undo)
         wait_until = None if wait is None else time.monotonic() + wait
         deadline = time.monotonic() + (wait or 0) + timeout
         if scope is not None:
@@ -730,6 +932,7 @@ class _Nodes:
         """Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over."""
         pause = 0.02
         is_unknown = False
+        untried = len(self._urls)
         while True:
             node, now = self._node, time.monotonic()
             wait = None if wait_until is None else max(0, wait_until - now)
@@ -739,48 +942,86 @@ class _Nodes:
                 return await self._attempt(node, request, limit, wait, scope)
             except KvdError as error:
                 is_unknown = is_unknown or error.outcome == "unknown"
-                if error.status in _TRANSIENT:
+                untried -= 1
+                if error.status in _TRANSIENT or error.code == "http_error":
                     self._node = (node + 1) % len(self._urls)
+                may_pass = error.status in _TRANSIENT or (error.code == "http_error" and untried > 0)
                 # An attempt with hardly any time would only hide this error.
-                if error.status not in _TRANSIENT or time.monotonic() + pause >= deadline - min(timeout / 10, 1):
-                    outcome = "unknown" if is_unknown and error.code not in _VERDICTS else "not_applied"
+                if not may_pass or time.monotonic() + pause >= deadline - min(timeout / 10, 1):
+                    is_verdict = error.code in _VERDICTS and "Idempotency-Key" in request.headers
+                    outcome = "unknown" if is_unknown and not is_verdict else "not_applied"
                     error.outcome = outcome if request.is_write else None
                     raise
             # After a cancellation, the next attempt raises it with the right outcome.
-            with contextlib.suppress(KvdError):
-                await self.runtime.sleep(random.uniform(pause / 2, pause), scope)
+            await self.runtime.sleep(random.uniform(pause / 2, pause), scope)
             pause = min(2 * pause, 0.5)
 
-    async def _attempt(self, node: int, request: _Request, limit: float, wait: float | None, scope: _Scope) -> _Reply:
-        url, pool, began = self._urls[node], self.pool, time.monotonic()
+    async def _connect(self, node: int, limit: float, scope: _Scope) -> _Connection:
+        """Each step has the whole limit, so that a slow one does not fail the next."""
+        url = self._urls[node]
+        connection = self.runtime.connection()
         try:
-            connection, is_open = pool.idle[node].pop(), True
-        except IndexError:
-            connection, is_open = self.runtime.connection(), False
-        is_reusable = False
-        try:
+            addresses = await self.pool.resolver.addresses(node, limit, scope)
             with scope.aborting(connection.abort):
-                if not is_open:
-                    await connection.open(url, self._tls if url.scheme == "https" else None, began + limit)
-                    is_open = True
-                until = began + (wait or 0) + limit * 1.25
-                await connection.send(request.encode(url, limit, wait), until)
-                reply, is_reusable = await _ReplyReader(connection, until, limit * 1.25).read()
-        except (OSError, ValueError) as cause:
-            scope.check("unknown" if is_open else None)
-            pool.close_idle(node)
-            if is_open:
-                raise KvdError("connection_lost", f"{url.netloc}: {cause}", outcome="unknown") from cause
+                tls = self._trust.context if url.scheme == "https" else None
+                await connection.open(addresses, url.hostname, tls, limit)
+            return connection
+        except BaseException as cause:
+            connection.close()
+            if not isinstance(cause, (OSError, ValueError)):
+                raise
+            scope.check()
             advice = _UNTRUSTED if isinstance(cause, ssl.SSLCertVerificationError) else ""
             raise KvdError("unreachable", f"{url.netloc}: {cause}{advice}") from cause
-        finally:
+
+    async def _attempt(self, node: int, request: _Request, limit: float, wait: float | None, scope: _Scope) -> _Reply:
+        scope.check()
+        url, pool = self._urls[node], self.pool
+        connection = pool.take_idle(node) or await self._connect(node, limit, scope)
+        reader = _ReplyReader(connection, limit * 1.25)
+        is_handed_on = False
+
+        def abort_soon() -> None:
+            if wait:
+                connection.end_sending()
+            self.runtime.call_later(_HURRIED_SECONDS, connection.abort)
+
+        try:
+            with scope.aborting(connection.abort if request.undo is None else abort_soon):
+                await connection.send(request.encode(url, limit, wait), time.monotonic() + limit * 1.25)
+                reply, is_reusable = await reader.read(wait or 0)
+            answer = _answer(request, reply)
             if is_reusable and not scope.is_cancelled and len(pool.idle[node]) < _CONNECTIONS:
+                is_handed_on = True
                 pool.idle[node].append(connection)
-            else:
+        except (OSError, ValueError) as cause:
+            scope.check("unknown")
+            pool.close_idle(node)
+            raise KvdError("connection_lost", f"{url.netloc}: {cause}", outcome="unknown") from cause
+        except BaseException as cause:
+            if request.undo is not None and not is_handed_on and not isinstance(cause, (KvdError, GeneratorExit)):
+                is_handed_on = True
+                # This ends the node's wait, and the node still answers. A proxy may drop that answer, though.
+                if wait:
+                    connection.end_sending()
+                await self.clean_up(lambda own: self._undo_late(request, connection, reader, own))
+            raise
+        finally:
+            if not is_handed_on:
                 connection.close()
-        if reply.status in (200, 304) or (reply.status == 404 and "etag" in reply.headers):
-            return reply
-        raise _error(reply)
+        if isinstance(answer, KvdError):
+            if answer.status in _TRANSIENT:
+                scope.check(answer.outcome)
+            raise answer
+        return answer
+
+    async def _undo_late(self, request: _Request, connection: _Connection, reader: _ReplyReader, scope: _Scope) -> None:
+        with contextlib.suppress(OSError, ValueError, KvdError):
+            with contextlib.closing(connection), scope.aborting(connection.abort):
+                reply, _ = await reader.read(wait=0)
+            answer = _answer(request, reply)
+            if request.undo is not None and isinstance(answer, _Reply):
+                await request.undo(answer, scope)
 
 
 # HTTP/1.1. The standard library has no client for asyncio, and its blocking one cannot be aborted while it connects.
@@ -792,6 +1033,10 @@ class _Request(NamedTuple):
     query: Mapping[str, object]
     headers: Mapping[str, str]
     body: bytes
+    # So many documents has the answer to anything but a GET.
+    lines: int
+    # Gets a success that arrives after the caller was cancelled.
+    undo: _Undo | None
 
     @property
     def is_write(self) -> bool:
@@ -801,7 +1046,12 @@ class _Request(NamedTuple):
         timing = {"timeout": _duration(limit), "wait": None if wait is None else _duration(wait)}
         fields = {name: value for name, value in {**self.query, **timing}.items() if value is not None}
         target = f"{url.path.rstrip('/')}/v1/{self.path}?{urllib.parse.urlencode(fields)}"
-        headers = {"Host": url.netloc, "Content-Length": len(self.body), **self.headers}
+        host = url.netloc
+        if not host.isascii():
+            host = (url.hostname or "").encode("idna").decode() + (f":{url.port}" if url.port else "")
+        # The zone of an IPv6 address has a meaning only on this host.
+        host = re.sub(r"%.*]", "]", host)
+        headers = {"Host": host, "Accept-Encoding": "identity", "Content-Length": len(self.body), **self.headers}
         lines = [f"{self.method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items())]
         return "\r\n".join([*lines, "", ""]).encode() + self.body
 
@@ -810,33 +1060,33 @@ class _Reply(NamedTuple):
     status: int
     headers: Mapping[str, str]
     body: bytes
+    documents: Sequence[Any] = ()
 
     @property
     def revision(self) -> str:
         # A compressing proxy may have added W/ before the quotes.
         return self.headers["etag"].split('"')[1]
 
-    @property
-    def documents(self) -> list[Any]:
-        return [json.loads(line) for line in self.body.splitlines()]
-
 
 class _ReplyReader:
-    """A reply must begin before `until`. After that, each further part may take `patience` seconds."""
+    """Each part of a reply may take `patience` seconds. It keeps all bytes, so a cancelled `read` can be repeated."""
 
-    def __init__(self, connection: _Connection, until: float, patience: float) -> None:
+    def __init__(self, connection: _Connection, patience: float) -> None:
         self._connection = connection
-        self._until = until
         self._patience = patience
         self._buffer = bytearray()
 
-    async def read(self) -> tuple[_Reply, bool]:
-        """Also returns whether the connection can take another request."""
-        first, *lines = (await self._through(b"\r\n\r\n")).decode("latin-1").split("\r\n")
-        version, status, *_ = first.split(" ")
-        headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
-        is_reusable = version == "HTTP/1.1" and headers.get("connection", "").lower() != "close"
-        if status in ("204", "304"):
+    async def read(self, wait: float) -> tuple[_Reply, bool]:
+        """The reply may begin `wait` seconds later. Also returns whether the connection can take another request."""
+        self._position = 0
+        self._head_until: float | None = time.monotonic() + wait + self._patience
+        version, status, headers = await self._head()
+        # Interim responses precede the real one (RFC 9110, section 15.2). After 101, no HTTP follows.
+        while 100 <= status < 200 and status != 101:
+            version, status, headers = await self._head()
+        self._head_until = None
+        is_reusable = version == "HTTP/1.1" and "close" not in headers.get("connection", "").lower()
+        if status in (101, 204, 304):
             body = b""
         elif "transfer-encoding" in headers:
             body = await self._chunks()
@@ -845,29 +1095,41 @@ class _ReplyReader:
         else:
             while await self._receive():
                 pass
-            body, is_reusable = bytes(self._buffer), False
-        return _Reply(int(status), headers, body), is_reusable
+            body, is_reusable = bytes(self._buffer[self._position:]), False
+        return _Reply(status, headers, body), is_reusable and self._position == len(self._buffer)
+
+    async def _head(self) -> tuple[str, int, dict[str, str]]:
+        first = re.match(r"(HTTP/\S+) +(\d{3})\b", await self._line())
+        if first is None:
+            raise ValueError("the response is not HTTP")
+        headers = {}
+        while line := await self._line():
+            name, _, value = line.partition(":")
+            headers[name.lower()] = value.strip()
+        return first[1], int(first[2]), headers
 
     async def _chunks(self) -> bytes:
         chunks = []
-        while size := int((await self._through(b"\r\n")).split(b";")[0], 16):
-            chunks.append((await self._take(size + 2))[:size])
-        while await self._through(b"\r\n"):
+        while size := int((await self._line()).split(";")[0], 16):
+            chunks.append(await self._take(size))
+            await self._line()
+        while await self._line():
             pass
         return b"".join(chunks)
 
-    async def _through(self, end: bytes) -> bytes:
-        while (length := self._buffer.find(end)) < 0:
-            if len(self._buffer) > 1 << 16:
-                raise ValueError("the response is not HTTP")
+    async def _line(self) -> str:
+        while (end := self._buffer.find(b"\n", self._position)) < 0:
             await self._fill(len(self._buffer) + 1)
-        return (await self._take(length + len(end)))[:length]
+        line = self._buffer[self._position:end]
+        self._position = end + 1
+        return line.decode("latin-1").rstrip("\r")
 
     async def _take(self, length: int) -> bytes:
-        await self._fill(length)
-        taken = bytes(self._buffer[:length])
-        del self._buffer[:length]
-        return taken
+        if length < 0:
+            raise ValueError("the response is not HTTP")
+        self._position += length
+        await self._fill(self._position)
+        return bytes(self._buffer[self._position - length:self._position])
 
     async def _fill(self, length: int) -> None:
         while len(self._buffer) < length:
@@ -875,9 +1137,10 @@ class _ReplyReader:
                 raise ConnectionError("the connection was closed")
 
     async def _receive(self) -> bool:
-        data = await self._connection.receive(self._until)
+        if len(self._buffer) > (_REPLY_BYTES if self._head_until is None else _HEAD_BYTES):
+            raise ValueError("the response is longer than any of kvd")
+        data = await self._connection.receive(self._head_until or time.monotonic() + self._patience)
         self._buffer += data
-        self._until = time.monotonic() + self._patience
         return bool(data)
 
 
@@ -896,8 +1159,8 @@ class _Threads:
     def slots(self) -> asyncio.Semaphore | None:
         return None
 
-    def event(self) -> Any:
-        return threading.Event()
+    def lost(self, deadline: _Deadline) -> Any:
+        return _ThreadLost(deadline)
 
     def connection(self) -> _Connection:
         return _SocketConnection()
@@ -907,13 +1170,29 @@ class _Threads:
         thread.start()
         return thread
 
-    def call_later(self, seconds: float, action: Callable[[], None]) -> Callable[[], None]:
+    def detach(self, work: Coroutine[Any, Any, None], hurry: Callable[[], None], then: Callable[[], None]) -> None:
+        self.in_thread(lambda: _run(work), then)
+
+    def in_thread(self, work: Callable[[], object], then: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                work()
+            finally:
+                then()
+
+        try:
+            threading.Thread(target=run, name="kvd", daemon=True).start()
+        except RuntimeError:
+            # The process has reached its limit of threads, or it is ending.
+            run()
+
+    def call_later(self, seconds: float, action: Callable[[], None]) -> None:
         timer = threading.Timer(seconds, action)
         timer.daemon = True
         timer.start()
-        return timer.cancel
 
-    async def sleep(self, seconds: float, scope: _Scope) -> None:
+    async def sleep(self, seconds: float, scope: _Scope, other: _Scope | None = None) -> None:
+        """Returns early if either scope is cancelled."""
         # An Event could deadlock if a signal handler of the waiting thread set it.
         gate = threading.Lock()
         gate.acquire()
@@ -922,12 +1201,14 @@ class _Threads:
             with contextlib.suppress(RuntimeError):
                 gate.release()
 
-        with scope.aborting(wake):
+        with scope.aborting(wake), (other or scope).aborting(wake):
             gate.acquire(timeout=seconds)
-        scope.check()
 
 
 class _Tasks:
+    def __init__(self) -> None:
+        self._guards: set[object] = set()
+
     def owner(self) -> object:
         return asyncio.get_running_loop()
 
@@ -937,8 +1218,8 @@ class _Tasks:
     def slots(self) -> asyncio.Semaphore | None:
         return asyncio.Semaphore(_CONNECTIONS)
 
-    def event(self) -> Any:
-        return asyncio.Event()
+    def lost(self, deadline: _Deadline) -> Any:
+        return _TaskLost(deadline)
 
     def connection(self) -> _Connection:
         return _StreamConnection()
@@ -946,39 +1227,196 @@ class _Tasks:
     def spawn(self, work: Coroutine[Any, Any, None]) -> object:
         return asyncio.create_task(work)
 
-    def call_later(self, seconds: float, action: Callable[[], None]) -> Callable[[], None]:
-        return asyncio.get_running_loop().call_later(seconds, action).cancel
+    def detach(self, work: Coroutine[Any, Any, None], hurry: Callable[[], None], then: Callable[[], None]) -> None:
+        """`asyncio.run` misses a task that begins while it cancels the others. But it then closes all generators."""
+        task = _ShieldedTask(work)
+        task.hurry = hurry
 
-    async def sleep(self, seconds: float, scope: _Scope) -> None:
+        async def cancel_on_close() -> AsyncGenerator[None, None]:
+            try:
+                yield
+            finally:
+                if task.cancel():
+                    await asyncio.wait([task])
+
+        async def advance() -> None:
+            with contextlib.suppress(StopAsyncIteration):
+                await guard.asend(None)
+
+        def finish(_: object) -> None:
+            self._guards.discard(guard)
+            if not guard.ag_running:
+                _run(advance())
+            then()
+
+        guard = cancel_on_close()
+        self._guards.add(guard)
+        _run(advance())
+        task.add_done_callback(finish)
+
+    def in_thread(self, work: Callable[[], object], then: Callable[[], None]) -> None:
+        """The loop's executor may be busy, and its work would delay the end of the program."""
+        loop = asyncio.get_running_loop()
+
+        def report() -> None:
+            with contextlib.suppress(RuntimeError):
+                loop.call_soon_threadsafe(then)
+
+        _Threads().in_thread(work, report)
+
+    def call_later(self, seconds: float, action: Callable[[], None]) -> None:
+        asyncio.get_running_loop().call_later(seconds, action)
+
+    async def sleep(self, seconds: float, scope: _Scope, other: _Scope | None = None) -> None:
         gate = asyncio.get_running_loop().create_future()
-        with scope.aborting(gate.cancel):
+        with scope.aborting(gate.cancel), (other or scope).aborting(gate.cancel):
             await asyncio.wait([gate], timeout=seconds)
-        scope.check()
+
+
+class _ShieldedTask(asyncio.Task[None]):
+    """A cancellation only asks it to end soon. `asyncio.shield` would not protect it from the end of `asyncio.run`."""
+
+    hurry: Callable[[], None]
+
+    def cancel(self, msg: object = None) -> bool:
+        if not self.done():
+            self.get_loop().call_soon(self.hurry)
+        return not self.done()
+
+
+class _ThreadLost(threading.Event):
+    def __init__(self, deadline: _Deadline) -> None:
+        super().__init__()
+        self._deadline = deadline
+        self._pid = os.getpid()
+
+    def is_set(self) -> bool:
+        return super().is_set() or self._deadline.end_if_passed()
+
+    isSet = is_set
+
+    def wait(self, timeout: float | None = None) -> bool:
+        until = math.inf if timeout is None else time.monotonic() + timeout
+        while not self.is_set() and (left := until - time.monotonic()) > 0:
+            seconds = min(left, self._deadline.seconds_left(), _LOOK_SECONDS)
+            if self._pid == os.getpid():
+                super().wait(seconds)
+            else:
+                # Another thread may have had the event's lock during the fork.
+                time.sleep(seconds)
+        return self.is_set()
+
+
+class _TaskLost(asyncio.Event):
+    def __init__(self, deadline: _Deadline) -> None:
+        super().__init__()
+        self._deadline = deadline
+
+    def is_set(self) -> bool:
+        return super().is_set() or self._deadline.end_if_passed()
+
+    async def wait(self) -> Literal[True]:
+        loop = asyncio.get_running_loop()
+        timer: asyncio.Handle
+
+        def look() -> None:
+            nonlocal timer
+            if self.is_set():
+                self.set()
+            else:
+                timer = loop.call_later(min(self._deadline.seconds_left(), _LOOK_SECONDS), look)
+
+        timer = loop.call_soon(look)
+        try:
+            return True if self.is_set() else await super().wait()
+        finally:
+            timer.cancel()
+
+
+class _Race:
+    """Connects to a name's addresses. Each has a head start before the next, and then the rest of the limit."""
+
+    def __init__(self, addresses: Sequence[_Address], limit: float) -> None:
+        self._waiting = list(addresses)
+        self._limit = limit
+        self._head_start = min(_HEAD_START_SECONDS, limit / len(addresses))
+        self._running = 0
+        self._until = -math.inf
+
+    def due(self) -> _Address | None:
+        """Returns an address to try now, or None if the caller should wait."""
+        if self.seconds_left() > 0:
+            return None
+        if not self._waiting:
+            raise TimeoutError("timed out")
+        self._running += 1
+        self._until = time.monotonic() + (self._head_start if len(self._waiting) > 1 else self._limit)
+        return self._waiting.pop(0)
+
+    def seconds_left(self) -> float:
+        return max(0, self._until - time.monotonic())
+
+    def fail(self, failure: BaseException) -> None:
+        """Raises the failure of the last address."""
+        self._running -= 1
+        if self._waiting:
+            self._until = -math.inf
+        elif self._running == 0:
+            raise failure
 
 
 class _SocketConnection:
-    """`until` is a time of `time.monotonic`. Only `abort` may be called from another thread."""
+    """`until` is a time of `time.monotonic`. Only `abort` and `end_sending` may be called from another thread."""
 
     _socket: socket.socket | None = None
     _is_aborted = False
 
-    async def open(self, url: urllib.parse.SplitResult, tls: ssl.SSLContext | None, until: float) -> None:
-        addresses = socket.getaddrinfo(url.hostname, _port(url), type=socket.SOCK_STREAM)
-        for left, (family, kind, protocol, _, address) in enumerate(addresses, 1 - len(addresses)):
+    async def open(self, addresses: Sequence[_Address], host: str | None, tls: ssl.SSLContext | None,
+                   limit: float) -> None:
+        with selectors.DefaultSelector() as connecting:
             try:
-                self._socket = socket.socket(family, kind, protocol)
-                self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                self._limited(until).connect(address)
-                break
-            except OSError:
-                self.close()
-                if left == 0:
-                    raise
+                self._socket = self._first(_Race(addresses, limit), connecting)
+            finally:
+                for loser in list(connecting.get_map().values()):
+                    connecting.unregister(loser.fileobj).data.close()
+        with contextlib.suppress(OSError):
+            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls is not None:
+            until = time.monotonic() + limit
             plain = self._limited(until)
-            self._socket = secure = tls.wrap_socket(plain, server_hostname=url.hostname, do_handshake_on_connect=False)
+            self._socket = secure = tls.wrap_socket(plain, server_hostname=host, do_handshake_on_connect=False)
             self._limited(until)
             secure.do_handshake()
+
+    def _first(self, race: _Race, connecting: selectors.BaseSelector) -> socket.socket:
+        while not self._is_aborted:
+            if address := race.due():
+                try:
+                    with _new_socket(address) as new:
+                        with contextlib.suppress(BlockingIOError, InterruptedError):
+                            new.connect(address[1])
+                        connecting.register(new, selectors.EVENT_WRITE, new)
+                except OSError as failure:
+                    race.fail(failure)
+                    continue
+            for key, _ in connecting.select(min(race.seconds_left(), _LOOK_SECONDS)):
+                ready: socket.socket = connecting.unregister(key.fileobj).data
+                code = ready.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                if code == 0:
+                    return ready
+                ready.close()
+                race.fail(OSError(code, os.strerror(code)))
+        raise ConnectionAbortedError("the connection was aborted")
+
+    def is_quiet(self) -> bool:
+        """Whether an idle connection has received neither its end nor a page that answers no request."""
+        try:
+            idle = self._limited(0)
+            idle.setblocking(False)
+            idle.recv(1)
+        except OSError as error:
+            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+        return False
 
     async def send(self, data: bytes, until: float) -> None:
         self._limited(until).sendall(data)
@@ -988,10 +1426,16 @@ class _SocketConnection:
 
     def abort(self) -> None:
         self._is_aborted = True
+        self._shut_down(socket.SHUT_RDWR)
+
+    def end_sending(self) -> None:
+        self._shut_down(socket.SHUT_WR)
+
+    def _shut_down(self, how: int) -> None:
         if self._socket is not None:
             with contextlib.suppress(OSError):
                 # The method of SSLSocket would drop the TLS state while another thread uses it.
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+                socket.socket.shutdown(self._socket, how)
 
     def close(self) -> None:
         if self._socket is not None:
@@ -1004,37 +1448,133 @@ class _SocketConnection:
         return self._socket
 
 
-class _StreamConnection:
+class _StreamConnection(asyncio.Protocol):
     """It does without `asyncio.wait_for`, which can swallow a cancellation before Python 3.12."""
 
-    _opening: asyncio.Task[tuple[asyncio.StreamReader, asyncio.StreamWriter]] | None = None
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._socket: socket.socket | None = None
+        self._transport: Any = None
+        self._received = bytearray()
+        self._arrival: asyncio.Future[None] = self._loop.create_future()
+        self._has_ended = False
+        self._failure: Exception | None = None
 
-    async def open(self, url: urllib.parse.SplitResult, tls: ssl.SSLContext | None, until: float) -> None:
-        self._opening = asyncio.create_task(asyncio.open_connection(url.hostname, _port(url), ssl=tls))
-        await asyncio.wait([self._opening], timeout=until - time.monotonic())
-        if not self._opening.done() or self._opening.cancelled():
-            raise TimeoutError("timed out")
-        self._reader, self._writer = self._opening.result()
-
-    async def send(self, data: bytes, until: float) -> None:
-        if self._writer.is_closing():
-            raise ConnectionError("the connection was closed")
-        self._writer.write(data)
-
-    async def receive(self, until: float) -> bytes:
-        timer = asyncio.get_running_loop().call_later(
-            until - time.monotonic(), self._reader.set_exception, TimeoutError("timed out"))
+    async def open(self, addresses: Sequence[_Address], host: str | None, tls: ssl.SSLContext | None,
+                   limit: float) -> None:
+        self._socket = await self._first(_Race(addresses, limit))
+        timer = self._loop.call_later(limit, self._shut_down, socket.SHUT_RDWR)
         try:
-            return await self._reader.read(1 << 16)
+            await self._loop.create_connection(lambda: self, sock=self._socket, ssl=tls,
+                                               server_hostname=host if tls else None)
+        except ConnectionError as failure:
+            raise ConnectionError(f"the TLS handshake failed: {str(failure) or 'no answer came'}") from failure
         finally:
             timer.cancel()
 
+    async def _first(self, race: _Race) -> socket.socket:
+        async def connect(address: _Address) -> socket.socket:
+            with _new_socket(address) as new:
+                await self._loop.sock_connect(new, address[1])
+                return new
+
+        connecting: list[asyncio.Task[socket.socket]] = []
+        try:
+            while not self._has_ended:
+                if address := race.due():
+                    connecting.append(asyncio.create_task(connect(address)))
+                    connecting[-1].add_done_callback(self._wake)
+                await self._wait(race.seconds_left())
+                for ready in [task for task in connecting if task.done()]:
+                    connecting.remove(ready)
+                    failure = ready.exception()
+                    if failure is None:
+                        return ready.result()
+                    race.fail(failure)
+            raise ConnectionAbortedError("the connection was aborted")
+        finally:
+            for loser in connecting:
+                if not loser.cancel() and not loser.cancelled() and loser.exception() is None:
+                    loser.result().close()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = transport
+
+    def data_received(self, data: bytes) -> None:
+        self._received += data
+        if len(self._received) > _REPLY_BYTES:
+            self.abort()
+        self._wake()
+
+    def connection_lost(self, failure: Exception | None) -> None:
+        self._has_ended = True
+        self._failure = self._failure or failure
+        self._wake()
+
+    def is_quiet(self) -> bool:
+        return not (self._received or self._has_ended or self._transport.is_closing())
+
+    async def send(self, data: bytes, until: float) -> None:
+        if self._has_ended or self._transport.is_closing():
+            raise ConnectionError("the connection was closed")
+        self._transport.write(data)
+
+    async def receive(self, until: float) -> bytes:
+        while not (self._received or self._has_ended):
+            if not await self._wait(until - time.monotonic()):
+                raise TimeoutError("timed out")
+        if self._failure is not None and not self._received:
+            raise self._failure
+        data = bytes(self._received)
+        self._received.clear()
+        return data
+
+    def end_sending(self) -> None:
+        self._shut_down(socket.SHUT_WR)
+
     def abort(self) -> None:
-        opening = self._opening
-        if opening is not None and not opening.cancel() and not opening.cancelled() and opening.exception() is None:
-            opening.result()[1].transport.abort()
+        self.connection_lost(ConnectionAbortedError("the connection was aborted"))
+        if self._transport is None:
+            self._shut_down(socket.SHUT_RDWR)
+        else:
+            self._transport.abort()
 
     close = abort
+
+    def _shut_down(self, how: int) -> None:
+        """A transport with TLS can neither end its sending half, nor be aborted during its handshake."""
+        if self._socket is not None:
+            with contextlib.suppress(OSError):
+                self._socket.shutdown(how)
+
+    def _wake(self, _: object = None) -> None:
+        self._arrival.cancel()
+
+    async def _wait(self, seconds: float) -> bool:
+        """Returns whether something has happened. What has arrived while the loop was blocked counts as in time."""
+        self._arrival = self._loop.create_future()
+        await asyncio.wait([self._arrival], timeout=seconds)
+        if not self._arrival.done():
+            await asyncio.wait([self._arrival], timeout=0.005)
+        return self._arrival.done()
+
+
+@contextlib.contextmanager
+def _new_socket(address: _Address) -> Iterator[socket.socket]:
+    """Closes the socket only after a failure."""
+    new = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    try:
+        new.setblocking(False)
+        yield new
+    except BaseException:
+        new.close()
+        raise
+
+
+def _boot_time() -> float:
+    """Unlike `time.monotonic` on Linux and macOS, it advances while the host is suspended."""
+    clock = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))
+    return time.monotonic() if clock is None else time.clock_gettime(clock)
 
 
 def _run(work: Coroutine[Any, Any, _T]) -> _T:
@@ -1180,16 +1720,56 @@ def _unless_condition_fails() -> Iterator[None]:
             raise
 
 
-def _error(reply: _Reply) -> KvdError:
-    try:
+def _is_refusal(error: KvdError) -> bool:
+    """Whether the request has failed for good. A proxy's page says nothing about that."""
+    return error.status not in _TRANSIENT and error.code != "http_error"
+
+
+def _is_conflict(error: KvdError) -> bool:
+    return _is_refusal(error) and error.status in (409, 412)
+
+
+def _answer(request: _Request, reply: _Reply) -> _Reply | KvdError:
+    """Returns kvd's success or kvd's failure. It raises "http_error" for any other response."""
+    with contextlib.suppress(ValueError, LookupError, TypeError):
+        if reply.status == 200:
+            return reply._replace(documents=_documents(request, reply))
+        if reply.status == 304 and _page_hash(reply.headers["etag"]) == _page_hash(request.headers["If-None-Match"]):
+            return reply
         failure = json.loads(reply.body)
-        # The advice for other failures is about retries, which the client has made already.
-        advice = f": {failure['advice']}" if reply.status in (400, 413) and failure.get("advice") else ""
-        return KvdError(failure["error"], failure["message"] + advice, reply.status, failure["outcome"])
-    except (ValueError, KeyError, TypeError):
-        # A proxy has answered, perhaps after it passed the request on.
-        outcome = "unknown" if reply.status >= 500 else None
-        return KvdError("http_error", f"status {reply.status}", reply.status, outcome)
+        if reply.status >= 400 and failure["schema"] == "kvd.error/1":
+            if (request.method, request.path, reply.status, failure["error"]) == ("GET", "keys/", 404, "not_found"):
+                return reply
+            # The advice for other failures is about retries, which the client has made already.
+            advice = f": {failure['advice']}" if reply.status in (400, 413) and failure.get("advice") else ""
+            return KvdError(failure["error"], failure["message"] + advice, reply.status, failure["outcome"])
+    # A proxy may replace any answer, so the status does not tell whether it has passed the request on.
+    raise KvdError("http_error", f"status {reply.status}{_FOREIGN}", reply.status, "unknown")
+
+
+def _documents(request: _Request, reply: _Reply) -> list[Any]:
+    """Raises an error unless the reply has all that kvd sends with a success of this request."""
+    route = f"{request.method} {request.path}"
+    media_type = reply.headers.get("content-type", "").partition(";")[0]
+    if route == "GET keys/":
+        documents = []
+        marks = ["kvd-achieved" in reply.headers, media_type == "application/octet-stream"]
+    else:
+        documents = [json.loads(line) for line in reply.body.splitlines()]
+        marks = [document["schema"] == _SCHEMAS.get(route, "kvd.write/1") for document in documents]
+        marks.append(bool(documents) or media_type == "application/x-ndjson")
+        if route == "GET keys":
+            marks.append(bool(_page_hash(reply.headers["etag"])))
+        else:
+            marks.append(len(documents) == request.lines)
+    if not all(marks) or (route in ("GET keys/", "PUT keys/", "POST locks/") and not reply.revision):
+        raise ValueError("the reply is not kvd's")
+    return documents
+
+
+def _page_hash(etag: str) -> str:
+    """Returns a listing's ETag without what a compressing proxy adds. Any other tag is an IndexError."""
+    return str(re.findall(r'"([0-9a-f]{32})\b', etag)[0])
 
 
 def _record(key: bytes, value: bytes, revision: str, lease: str | None) -> Record:
@@ -1212,7 +1792,3 @@ def _field(data: bytes) -> dict[str, str]:
 
 def _duration(seconds: float) -> str:
     return f"{math.ceil(seconds * 1000)}ms"
-
-
-def _port(url: urllib.parse.SplitResult) -> int:
-    return url.port or (443 if url.scheme == "https" else 80)

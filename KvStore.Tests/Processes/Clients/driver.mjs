@@ -1,0 +1,45 @@
+// Runs the calls of drivers.py: one in each line of the input, with a line of output for each.
+
+import { createInterface } from "node:readline";
+import { Client, KvdError } from "../../../packaging/clients/kvd.mjs";
+
+const open = new Map();
+const texts = result => Array.isArray(result) ? result.map(texts) : result?.text ?? result;
+
+function hold(key, acquire) {
+  return new Promise((resolve, reject) => {
+    acquire(held => new Promise(release => {
+      open.set(key, { held, release });
+      resolve(true);
+    })).catch(reject);
+  });
+}
+
+async function call(urls, timeout, method, key, ...rest) {
+  const kv = new Client(urls.split(" "), { timeoutMs: timeout * 1000 });
+  const ttlMs = rest[0] * 1000;
+  switch (method) {
+    case "lock": return hold(key, work => kv.lock(key, work, { ttlMs, waitMs: 0 }));
+    case "grant": return hold(key, work => kv.grant(key, work, { ttlMs }));
+    case "register": return hold(key, work => kv.register(key, "v", work, { ttlMs }));
+    case "is_lost": return open.get(key).held.lost.aborted;
+    case "has_problem": return open.get(key).held.problem !== null;
+    case "release": return open.get(key).release();
+    case "scan": {
+      const records = [];
+      for await (const record of kv.scan(key)) records.push(record);
+      return records;
+    }
+    case "watch":
+      if (!open.has(key)) open.set(key, kv.watch(key));
+      return [...(await open.get(key).next()).value.values()];
+    default: return kv[method.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](key, ...rest);
+  }
+}
+
+createInterface({ input: process.stdin }).on("close", () => process.exit()).on("line", async line => {
+  const [name, ...words] = JSON.parse(line);
+  const answer = await call(...words).then(result => [texts(result), null], error => error instanceof KvdError
+    ? [null, [error.code, error.message, error.status, error.outcome]] : [error.stack, null]);
+  console.log(JSON.stringify([name, ...answer]));
+});

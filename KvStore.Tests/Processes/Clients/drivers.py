@@ -1,0 +1,99 @@
+"""Gives the three clients one interface for pages.py. A record becomes its text, and its key names a holder."""
+
+import asyncio
+import functools
+import json
+import pathlib
+import subprocess
+import threading
+import uuid
+from concurrent.futures import Future
+from typing import Any
+from unittest import mock
+
+import kvd
+
+# Each of the many clients would load the system's authorities.
+mock.patch("ssl.create_default_context").start()
+
+
+class Blocking:
+    kind: Any = kvd.Client
+
+    def __init__(self) -> None:
+        self._client = functools.cache(lambda urls, timeout: self.kind(urls.split(), timeout=timeout))
+        self._open: dict[str, Any] = {}
+
+    def call(self, urls: str, timeout: float, method: str, key: Any, *rest: Any) -> Any:
+        kv = self._client(urls, timeout)
+        if method in ("lock", "grant", "register"):
+            options: Any = {"lock": {"wait": 0}, "grant": {}, "register": {"value": "v"}}[method]
+            self._open[key] = self._run(lambda: getattr(kv, method)(key, ttl=rest[0], **options))
+            return True
+        if method == "is_lost":
+            return self._open[key].lost.is_set()
+        if method == "has_problem":
+            return self._open[key].problem is not None
+        if method == "release":
+            return self._run(self._open[key].release)
+        if method == "scan":
+            records = kv.scan(key)
+            return texts(list(iter(lambda: self._next(records), None)))
+        if method == "watch":
+            watch = self._open.setdefault(key, self._run(lambda: kv.watch(key)))
+            return texts(list(self._next(watch).values()))
+        return texts(self._run(lambda: getattr(kv, method)(key, *rest)))
+
+    def _run(self, call: Any) -> Any:
+        return call()
+
+    def _next(self, items: Any) -> Any:
+        return next(items, None)
+
+
+class Asyncio(Blocking):
+    kind = kvd.AsyncClient
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._loop = asyncio.new_event_loop()
+        threading.Thread(target=self._loop.run_forever, daemon=True).start()
+
+    def _run(self, call: Any) -> Any:
+        async def run() -> Any:
+            result = call()
+            return await result if hasattr(result, "__await__") else result
+
+        return asyncio.run_coroutine_threadsafe(run(), self._loop).result()
+
+    def _next(self, items: Any) -> Any:
+        try:
+            return self._run(items.__anext__)
+        except StopAsyncIteration:
+            return None
+
+
+class Node:
+    def __init__(self) -> None:
+        command = ["node", str(pathlib.Path(__file__).with_name("driver.mjs"))]
+        self._process: Any = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._pending: dict[str, Future[Any]] = {}
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def call(self, *call: Any) -> Any:
+        name = uuid.uuid4().hex
+        self._pending[name] = Future()
+        self._process.stdin.raw.write(json.dumps([name, *call]).encode() + b"\n")
+        result, failure = self._pending[name].result(timeout=90)
+        if failure:
+            raise kvd.KvdError(*failure)
+        return result
+
+    def _read(self) -> None:
+        for line in self._process.stdout:
+            name, *answer = json.loads(line)
+            self._pending[name].set_result(answer)
+
+
+def texts(result: Any) -> Any:
+    return [texts(each) for each in result] if isinstance(result, list) else getattr(result, "text", result)
