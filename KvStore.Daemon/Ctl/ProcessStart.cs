@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Output;
 
@@ -22,6 +23,7 @@ internal static partial class ProcessStart
         // If the parent has left SIGCHLD ignored, the runtime never learns that age, git or rclone has ended.
         _ = ProcessSyscalls.SetHandler(ProcessSyscalls.SigChld, ProcessSyscalls.DefaultHandler);
         StandardDescriptors.Reserve();
+        ChildEnvironment.Capture();
         if (Guard.IsCalled(args)) return Guard.Run(args);
         foreach (var variable in s_authorities) _ = SetVariable(variable, "/dev/null", overwrite: 1);
         return main(args);

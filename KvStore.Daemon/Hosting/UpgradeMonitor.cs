@@ -105,7 +105,7 @@ internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sour
     {
         try
         {
-            using var process = Process.Start(new ProcessStartInfo(program, trial) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+            using var process = ChildEnvironment.Start(program, trial);
             if (process.WaitForExit(s_notice)) return process.ExitCode == 0 ? null : $"{process.StandardError.ReadToEnd().Trim()} (status {process.ExitCode})";
             process.Kill();
             return $"'{program} {trial[0]}' does not end";

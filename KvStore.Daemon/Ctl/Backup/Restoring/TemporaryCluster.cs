@@ -90,30 +90,29 @@ internal sealed class TemporaryCluster(string parent) : IDisposable
     private void Start(string name, string listen, string http, string[] members, string secret)
     {
         var beside = Path.Combine(Path.GetDirectoryName(Environment.ProcessPath) ?? "", "kvd");
-        var start = new ProcessStartInfo(
-            File.Exists(beside) ? beside : "kvd",
-            ["run", "--config", "/dev/null", "--name", name, "--data-dir", Path.Combine(_directory, name), "--listen", listen, "--http", http])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        foreach (var variable in start.Environment.Keys.Where(key => key is not ("PATH" or "DOTNET_ROOT")).ToList()) start.Environment.Remove(variable);
-        start.Environment[Settings.Members.EnvironmentVariable] = string.Join(',', members);
-        start.Environment[Settings.SecretFile.EnvironmentVariable] = secret;
-        start.Environment[Settings.Partitions.EnvironmentVariable] = $"{Limits.MinPartitions}";
-        start.Environment[Settings.MemTable.EnvironmentVariable] = "16MiB";
-        start.Environment[Settings.BlockCache.EnvironmentVariable] = "16MiB";
-        start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
-        start.Environment[Settings.WalRetention.EnvironmentVariable] = "128MiB";
+        string[] arguments =
+            ["run", "--config", "/dev/null", "--name", name, "--data-dir", Path.Combine(_directory, name), "--listen", listen, "--http", http];
         try
         {
-            var process = Process.Start(start)!;
+            var process = ChildEnvironment.Start(File.Exists(beside) ? beside : "kvd", arguments, Configure);
             _ = LastLineAsync(process.StandardOutput);
             _nodes.Add((process, LastLineAsync(process.StandardError)));
         }
         catch (Win32Exception e)
         {
             throw new IOException($"cannot run kvd, which must be beside kvctl or in PATH: {e.Message}", e);
+        }
+
+        void Configure(IDictionary<string, string?> variables)
+        {
+            foreach (var other in variables.Keys.Except(["PATH", "DOTNET_ROOT"]).ToList()) variables.Remove(other);
+            variables[Settings.Members.EnvironmentVariable] = string.Join(',', members);
+            variables[Settings.SecretFile.EnvironmentVariable] = secret;
+            variables[Settings.Partitions.EnvironmentVariable] = $"{Limits.MinPartitions}";
+            variables[Settings.MemTable.EnvironmentVariable] = "16MiB";
+            variables[Settings.BlockCache.EnvironmentVariable] = "16MiB";
+            variables[Settings.WalSegment.EnvironmentVariable] = "4MiB";
+            variables[Settings.WalRetention.EnvironmentVariable] = "128MiB";
         }
     }
 }

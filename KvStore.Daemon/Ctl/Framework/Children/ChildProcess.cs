@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using Microsoft.Win32.SafeHandles;
 using static KvStore.Daemon.Ctl.Framework.Children.ProcessSyscalls;
@@ -158,10 +159,9 @@ internal static class ChildProcess
         }
     }
 
-    /// <summary>Starts from the original environment, because kvctl sets variables for its own runtime that would break TLS in the command.</summary>
     private static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
     {
-        var variables = Spawn.OwnStrings("environ");
+        var variables = ChildEnvironment.Variables();
         foreach (var (name, value) in context.Settings.Inherited) Set(variables, name, value);
         foreach (var (name, value) in added) Set(variables, name, value);
 

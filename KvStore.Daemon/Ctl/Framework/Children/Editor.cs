@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using static KvStore.Daemon.Ctl.Framework.Children.ProcessSyscalls;
 
@@ -30,7 +31,7 @@ internal sealed record Editor(string Command)
 
         // The trap lets the shell wait for the editor, which does not inherit it. The path is never read as code.
         string[] words = ["sh", "-c", $"trap : HUP INT QUIT TERM; {Command} \"$1\"", "sh", path];
-        var spawn = new Spawn([.. "/bin/sh"u8], [.. words.Select(RawArguments.ToBytes)], Spawn.OwnStrings("environ"))
+        var spawn = new Spawn([.. "/bin/sh"u8], [.. words.Select(RawArguments.ToBytes)], ChildEnvironment.Variables())
         {
             Defaults = SignalSet.Of([.. defaults]),
         };

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Output;
 using static KvStore.Daemon.Ctl.Framework.Children.ProcessSyscalls;
 
@@ -60,7 +61,7 @@ internal sealed unsafe class Guard
     private static ReadOnlySpan<byte> Name => "kv-guard"u8;
 
     /// <summary>Whether kvctl started this process as a guard.</summary>
-    public static bool IsCalled(string[] args) => args is [Verb, _, _, _, ..] && Name.SequenceEqual(Spawn.OwnStrings("cmdline")[0]);
+    public static bool IsCalled(string[] args) => args is [Verb, _, _, _, ..] && Name.SequenceEqual(ChildEnvironment.OwnStrings("cmdline")[0]);
 
     /// <summary>Returns how to start a guard. Its signals are blocked from the start, so that no thread of its runtime ever takes one.</summary>
     public static Spawn For(IReadOnlyList<byte[]> command, IReadOnlyList<byte[]> variables, GuardChannel channel, long deadlineNs, int? input)
@@ -84,7 +85,7 @@ internal sealed unsafe class Guard
         BecomeSubreaper();
         using var channel = new GuardChannel(int.Parse(args[1], CultureInfo.InvariantCulture));
         Checked(FileControl(channel.Descriptor, SetDescriptorFlags, DescriptorCloseOnExec));
-        channel.Send(new Guard(channel, long.Parse(args[2], CultureInfo.InvariantCulture)).Supervise(Spawn.OwnStrings("cmdline")[4..]));
+        channel.Send(new Guard(channel, long.Parse(args[2], CultureInfo.InvariantCulture)).Supervise(ChildEnvironment.OwnStrings("cmdline")[4..]));
         return 0;
     }
 
@@ -108,7 +109,7 @@ internal sealed unsafe class Guard
     private GuardMessage Supervise(List<byte[]> command)
     {
         if (BootTimeNs() >= _deadlineNs) return new GuardMessage(GuardMessageKind.Expired);
-        var spawn = new Spawn(command[0], command, Spawn.OwnStrings("environ")) { HasOwnGroup = !_start.HasTerminal };
+        var spawn = new Spawn(command[0], command, ChildEnvironment.Variables()) { HasOwnGroup = !_start.HasTerminal };
         if (spawn.Start(out _command) is var error and not 0) return new GuardMessage(GuardMessageKind.NotStarted, error);
         KillAtOwnDeath(spawn.HasOwnGroup ? -_command : _command);
         _ = StartSession();

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Framework.Children;
@@ -9,6 +10,12 @@ namespace KvStore.Daemon.Ctl.Framework.Children;
 internal sealed record PipedProgram(string Location)
 {
     private const int LongestCause = 300;
+
+    /// <summary>The runtime reports the end by a signal as this status plus the signal's number.</summary>
+    private const int Signalled = 128;
+
+    /// <summary>The time from SIGTERM to SIGKILL, in which rclone removes its incomplete upload.</summary>
+    private static readonly TimeSpan s_stopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>The variables of kvctl that the program does not get.</summary>
     public string[] Unset { get; init; } = [];
@@ -28,31 +35,62 @@ internal sealed record PipedProgram(string Location)
         }
     }
 
-    /// <summary>Returns its whole output. A cancellation kills it.</summary>
+    /// <summary>Returns its whole output. A cancellation stops it.</summary>
     /// <exception cref="IOException">It has failed. The message is its first line of errors.</exception>
     public async Task<byte[]> RunAsync(string[] arguments, ReadOnlyMemory<byte> input, CancellationToken cancellation)
     {
-        using var process = Start(arguments);
         using var output = new MemoryStream();
+        string? cause = null;
+        var status = await StreamAsync(
+            arguments, input, pipe => pipe.CopyToAsync(output, cancellation), line => cause ??= line, cancellation);
+        if (status == 0) return output.ToArray();
+        cause ??= $"{Location} has ended with status {status}";
+        cause = cause[..Math.Min(cause.Length, LongestCause)];
+        throw new IOException(KeyText.Display(Encoding.UTF8.GetBytes(cause)));
+    }
+
+    /// <summary>Returns its exit status. A cancellation stops it.</summary>
+    /// <param name="read">Must read the output to its end.</param>
+    /// <param name="onError">Gets each line of errors that is not blank.</param>
+    /// <exception cref="IOException">It cannot be started.</exception>
+    public async Task<int> StreamAsync(
+        string[] arguments, ReadOnlyMemory<byte> input, Func<Stream, Task> read, Action<string> onError,
+        CancellationToken cancellation)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        using var echo = new TerminalEcho();
+        using var process = Start(arguments);
         using var outputPipe = process.StandardOutput.BaseStream;
         using var errorPipe = process.StandardError;
-        var errors = errorPipe.ReadToEndAsync(cancellation);
         try
         {
-            await Task.WhenAll(
-                WriteAsync(process.StandardInput.BaseStream, input, cancellation),
-                outputPipe.CopyToAsync(output, cancellation), errors, process.WaitForExitAsync(cancellation));
+            var writing = WriteAsync(process.StandardInput.BaseStream, input, cancellation);
+            var errors = ForwardAsync(errorPipe, onError, cancellation);
+            await read(outputPipe).WaitAsync(cancellation);
+            await Task.WhenAll(writing, errors, process.WaitForExitAsync(cancellation));
+            return process.ExitCode;
         }
         finally
         {
-            process.Kill();
+            await StopAsync(process, ProcessSyscalls.SigTerm);
+            await StopAsync(process, ProcessSyscalls.SigKill);
+            if (cancellation.IsCancellationRequested || process is { HasExited: true, ExitCode: > Signalled })
+                echo.Restore();
         }
+    }
 
-        if (process.ExitCode == 0) return output.ToArray();
-        var line = (await errors).Trim().Split('\n')[0];
-        var cause = line.Length > 0 ? line : $"{Location} has ended with status {process.ExitCode}";
-        cause = cause[..Math.Min(cause.Length, LongestCause)];
-        throw new IOException(KeyText.Display(Encoding.UTF8.GetBytes(cause)));
+    private static async Task StopAsync(Process process, int signal)
+    {
+        if (process.HasExited) return;
+        _ = ProcessSyscalls.Kill(process.Id, signal);
+        using var timeout = new CancellationTokenSource(s_stopTimeout);
+        await process.WaitForExitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private static async Task ForwardAsync(StreamReader pipe, Action<string> onLine, CancellationToken cancellation)
+    {
+        while (await pipe.ReadLineAsync(cancellation) is { } line)
+            if (line.Trim() is { Length: > 0 } text) onLine(text);
     }
 
     private static async Task WriteAsync(Stream pipe, ReadOnlyMemory<byte> input, CancellationToken cancellation)
@@ -69,16 +107,12 @@ internal sealed record PipedProgram(string Location)
 
     private Process Start(string[] arguments)
     {
-        var start = new ProcessStartInfo(Location, arguments)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        foreach (var name in Unset) start.Environment.Remove(name);
         try
         {
-            return Process.Start(start)!;
+            return ChildEnvironment.Start(Location, arguments, variables =>
+            {
+                foreach (var name in Unset) variables.Remove(name);
+            });
         }
         catch (Win32Exception failure)
         {

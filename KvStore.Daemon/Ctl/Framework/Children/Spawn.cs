@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Framework.Children;
 /// <summary>A call of posix_spawnp(3) or execve(2). The runtime's own Process takes only text, and knows neither process groups nor signal masks.</summary>
 /// <param name="Executable">A path, or a name to look for in PATH.</param>
 /// <param name="Arguments">All of argv.</param>
-/// <param name="Variables">The whole environment, as NAME=VALUE.</param>
+/// <param name="Variables">The whole environment, as NAME=VALUE. It begins as <see cref="Config.ChildEnvironment"/>.</param>
 internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byte[]> Arguments, IReadOnlyList<byte[]> Variables)
 {
     private const string Libc = "libc.so.6";
@@ -31,16 +31,6 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
 
     /// <summary>Descriptors that the process gets although they are close-on-exec, each with its number there.</summary>
     public IReadOnlyList<(int Here, int There)> Descriptors { get; init; } = [];
-
-    /// <summary>Splits /proc/self/cmdline or /proc/self/environ. Both hold the bytes that the process was started with, whatever it has set since.</summary>
-    public static List<byte[]> OwnStrings(string file)
-    {
-        var bytes = File.ReadAllBytes($"/proc/self/{file}");
-        var strings = new List<byte[]>();
-        foreach (var range in bytes.AsSpan().Split((byte)0)) strings.Add(bytes[range]);
-        strings.RemoveAt(strings.Count - 1);
-        return strings;
-    }
 
     /// <returns>0, or the errno of the failure.</returns>
     public int Start(out int pid)
