@@ -90,6 +90,7 @@ internal sealed class DisasterRecoveryTests
         cluster.Destroy();
         cluster.NewSecret(Path.GetFileName(cluster.SecretPath));
         cluster.Start().Done("snapshot", "restore", snapshot).Error.ShouldContain("this cluster has another secret");
+        cluster.Operate("snapshot", "restore", snapshot, "--only-token", "shop").Error.ShouldContain("another secret");
         cluster.Done("token", "list").Out.ShouldNotContain("shop");
     }
 

@@ -53,6 +53,27 @@ internal sealed class IncrementalSnapshotTests
     }
 
     [Test]
+    public void One_token_returns_without_deleted_keys_and_other_tokens()
+    {
+        var shop = _cluster.OutputOf("token", "create", "shop");
+        _cluster.With("deleted", "v").Done("token", "create", "stolen");
+        Save();
+        foreach (var command in (string[])["delete deleted", "token revoke shop", "token revoke stolen"])
+            _cluster.Done(command.Split(' '));
+
+        string[] restore = ["snapshot", "restore", _directory, "--only-token"];
+        Kvctl.Run(_token, [.. restore, "shop"]).ExitCode.ShouldBe(7);
+        _cluster.Operate([.. restore, "shop", "--plan"]).ExitCode.ShouldBe(2);
+        _cluster.Operate([.. restore, "shpo"]).Error.ShouldContain("no token of that name");
+        _cluster.Done([.. restore, "shop"]).Out.ShouldContain("shop works again");
+        Kvctl.Run(shop, "get", "deleted", "--quorum").ExitCode.ShouldBe(3);
+        _cluster.Done([.. restore, "shop", "--json"]).Json.GetProperty("changed").GetBoolean().ShouldBeFalse();
+        _cluster.OutputOf("token", "list").ShouldNotContain("stolen");
+        _cluster.Done("token", "create", "stolen");
+        _cluster.Operate([.. restore, "stolen"]).Error.ShouldContain("with another secret");
+    }
+
+    [Test]
     public async Task On_a_terminal_a_restore_asks_before_it_changes_anything()
     {
         _cluster.With("asked/old", "right");

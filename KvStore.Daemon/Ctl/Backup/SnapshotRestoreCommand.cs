@@ -14,6 +14,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly SnapshotSource _source;
     private readonly Option<bool> _merge = Parameters.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
     private readonly Option<bool> _tokens = Parameters.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
+    private readonly Option<string?> _onlyToken =
+        Parameters.Text("--only-token", "NAME", "restore only this token, even if it was revoked, and no keys");
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
@@ -24,11 +26,13 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        AddOptions(_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);
+        AddOptions(_merge, _tokens, _onlyToken, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
         Exclusive(_key, _prefix);
+        foreach (var other in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan])
+            Exclusive(_onlyToken, other);
     }
 
     public override string Details =>
@@ -47,6 +51,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client = await context.ConnectToAllAsync();
+        if (parse.GetValue(_onlyToken) is { } name)
+            return await new TokenRestore(client, snapshot, context).RunAsync(name);
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
         var shown = parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : (PlanDetail?)null;

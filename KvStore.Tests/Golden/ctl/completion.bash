@@ -71,6 +71,7 @@ _kvctl() {
         --prefer-zone) return ;;
         --lost) _kvctl_offer nodes; return ;;
         --partition) return ;;
+        --only-token) return ;;
         --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
         --expires) return ;;
         --secret-file) return ;;
@@ -159,7 +160,7 @@ _kvctl() {
         'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot verify') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot restore') words='--at --merge --tokens --key --prefix --overwrite --plan --diff --show-secrets --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot restore') words='--at --merge --tokens --only-token --key --prefix --overwrite --plan --diff --show-secrets --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot export') words='--at --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;

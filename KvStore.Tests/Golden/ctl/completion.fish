@@ -319,6 +319,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subc
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l at -x -d 'in a directory, the newest restore point up to this time: 2026-12-28T14:31Z, 15:31 (local), 10m (ago) or latest'
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l merge -d 'restore into a cluster that has data: add the missing keys, and keep the existing ones'
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l tokens -d 'with --merge: also add the missing tokens, even those that were revoked since'
+complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l only-token -x -d 'restore only this token, even if it was revoked, and no keys'
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l key -x -a '(__kvctl_ask keys)' -d 'restore only this key; needs --merge or --overwrite'
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l prefix -x -a '(__kvctl_ask keys)' -d 'restore only keys with this prefix; needs --merge or --overwrite'
 complete -c kvctl -n '__fish_seen_subcommand_from snapshot; and __fish_seen_subcommand_from restore' -l overwrite -d 'with --key or --prefix: also replace changed records, and delete those that the snapshot lacks'

@@ -63,6 +63,7 @@ _kvctl() {
         --prefer-zone) return ;;
         --lost) compadd -- ${(f)"$(_kvctl_ask nodes "$PREFIX")"}; return ;;
         --partition) return ;;
+        --only-token) return ;;
         --role) compadd -- backup monitor read write; return ;;
         --expires) return ;;
         --secret-file) return ;;
@@ -966,6 +967,7 @@ _kvctl() {
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--merge:restore into a cluster that has data\: add the missing keys, and keep the existing ones'
             '--tokens:with --merge\: also add the missing tokens, even those that were revoked since'
+            '--only-token:restore only this token, even if it was revoked, and no keys'
             '--key:restore only this key; needs --merge or --overwrite'
             '--prefix:restore only keys with this prefix; needs --merge or --overwrite'
             '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
