@@ -134,6 +134,15 @@ internal sealed class BackupReportTests
     }
 
     [Test]
+    public void Doctor_says_when_no_backup_leaves_its_host()
+    {
+        Diagnosis.Of(ClusterWith(BackupState.None), default).ShouldNotContain(BackupDiagnosis.NoCopy);
+        Diagnosis.Of(ClusterWith(Read("04:02:30")), default).ShouldContain(BackupDiagnosis.NoCopy);
+        (CopyState.Empty with { CopiedMs = Ms("04:02") }).Write(_folder.Path, Assert.Fail);
+        Diagnosis.Of(ClusterWith(Read("04:02:30")), default).ShouldNotContain(BackupDiagnosis.NoCopy);
+    }
+
+    [Test]
     public void The_age_of_the_copy_is_shown()
     {
         (CopyState.Empty with { CopiedMs = Ms("04:02") }).Write(_folder.Path, Assert.Fail);

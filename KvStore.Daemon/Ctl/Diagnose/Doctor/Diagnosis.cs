@@ -84,6 +84,7 @@ internal static class Diagnosis
         if (!host.HasService) yield break;
         if (!host.IsConfigurationValid)
             yield return new("kvd will not start again on this host, because its configuration is invalid", "'sudo kvd check-config' shows the error.");
+        foreach (var slip in host.BackupSlips) yield return slip;
         if (!host.StartsAtBoot) yield return new("kvd does not start when this host boots", "Run 'sudo systemctl enable kvd'.");
         if (!host.IsClockSet)
             yield return new("The clock of this host is not synchronized", "Run 'sudo timedatectl set-ntp true'. If that is not supported, install chrony.");
@@ -137,6 +138,7 @@ internal static class Diagnosis
                         + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
                     : "Check again when all nodes are back: the unreachable ones may have snapshots.");
         foreach (var problem in problems) yield return new(problem.What, problem.Advice);
+        if (BackupDiagnosis.LacksCopy(cluster)) yield return BackupDiagnosis.NoCopy;
         if (NewestRestorePoint.Of(cluster) is { Report.IsInconsistent: true } point
             && !BackupProblem.Mention(cluster, point))
             yield return new(

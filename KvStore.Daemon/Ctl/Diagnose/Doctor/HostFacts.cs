@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Shared.Queries;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 
@@ -42,6 +43,9 @@ internal sealed partial record HostFacts
     /// <summary>The node that runs. Null if none does.</summary>
     public NodeProcess? Node { get; init; }
 
+    /// <summary>The mistakes in the variables of the backup units.</summary>
+    public IReadOnlyList<DoctorFinding> BackupSlips { get; init; } = [];
+
     /// <param name="root">Where the system's files are. `/` but for tests.</param>
     public static HostFacts Read(string root = "/")
     {
@@ -59,6 +63,7 @@ internal sealed partial record HostFacts
             IsClockSet = IsSet(),
             MemoryBytes = Kilobytes(InputFile.ReadLines(Path.Combine(root, "proc/meminfo")), "MemTotal:") ?? long.MaxValue,
             Node = NodeProcess.Find(root),
+            BackupSlips = BackupDiagnosis.OfVariables(Path.Combine(root, "etc/default/kvd-snapshot")),
         };
     }
 
