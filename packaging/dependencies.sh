@@ -75,6 +75,13 @@ need_dotnet_tool() {
   [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
 }
 
+# out/tools/rclone/bin/rclone. Debian 12's has no S3 server, and uploads in another way.
+need_current_rclone() {
+  [[ ! -x out/tools/rclone/bin/rclone ]] || return 0
+  command -v micromamba > /dev/null || fail "please install micromamba, or put rclone 1.65 or later in out/tools/rclone/bin"
+  micromamba create -y -q -p "$PWD/out/tools/rclone" --override-channels -c conda-forge 'rclone>=1.65' > /dev/null
+}
+
 need_slow_test_tools() {
   need_package_tools
   need apt-ftparchive apt-utils
@@ -84,6 +91,7 @@ need_slow_test_tools() {
   need_dotnet_tool nswag NSwag.ConsoleCore 14.8.0
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
+  need_or_skip need_current_rclone
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget; do

@@ -5,8 +5,14 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Backup;
 
+/// <summary>The result of reading files back from a remote.</summary>
+/// <param name="File">The name of the last file that was read.</param>
+/// <param name="TimeMs">When that began, since the Unix epoch.</param>
+/// <param name="Problem">What is wrong with that file. Null if all files were intact.</param>
+internal sealed record ReadBack(string File, long TimeMs, string? Problem);
+
 /// <summary>
-/// The file in which `snapshot copy --track` records its last run. Its loss costs only a listing of the remote.
+/// The file in which `snapshot copy --track` records its last run. Its loss costs a listing and a verification.
 /// </summary>
 /// <param name="CopiedMs">When the last successful copy began, since the Unix epoch, or 0.</param>
 /// <param name="LastFiles">The name of the last copied file of each chain. Empty unless the last run ended.</param>
@@ -20,6 +26,9 @@ internal sealed partial record CopyState(
 
     /// <summary>When the increments of the newest chain were last compared with the remote, since the Unix epoch.</summary>
     public long ComparedMs { get; init; }
+
+    /// <summary>The last verification of the newest chain's copy, or null.</summary>
+    public ReadBack? Verified { get; init; }
 
     public static CopyState Empty => new("", null, 0, false, []);
 

@@ -22,6 +22,11 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <param name="usual">The status that other commands use.</param>
     public virtual int CodeOfFailure(int usual) => usual;
 
+    /// <summary>Is called after invalid arguments or variables were reported. The parse may have errors.</summary>
+    public virtual void OnRefused(ParseResult parse, Action<string> warn)
+    {
+    }
+
     /// <summary>Converts a failed request into the error that is printed.</summary>
     public virtual RequestError ErrorOf(KvException failure) => CtlError.Of(failure);
 

@@ -159,7 +159,9 @@ internal static class CtlMain
     {
         streams.Error.WriteLine($"kvctl: {CommandLine.Printable(message, parse)}");
         streams.Error.WriteLine($"See '{PathOf(parse.CommandResult.Command)} --help'.");
-        return (parse.CommandResult.Command as CtlCommand)?.CodeOfFailure(ExitCode.Usage) ?? ExitCode.Usage;
+        if (parse.CommandResult.Command is not CtlCommand command) return ExitCode.Usage;
+        command.OnRefused(parse, streams.Error.WriteLine);
+        return command.CodeOfFailure(ExitCode.Usage);
     }
 
     private static string PathOf(Command command) =>

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Backup.Copying;
@@ -10,8 +11,10 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Backup;
 
 /// <summary>`snapshot copy DIR REMOTE`: copies the chains of a directory with rclone. It contacts no node.</summary>
-internal sealed class SnapshotCopyCommand : CtlCommand
+internal sealed partial class SnapshotCopyCommand : CtlCommand
 {
+    private const string VariablesFile = "/etc/default/kvd-snapshot";
+
     private readonly Argument<string> _directory = Parameters.Operand("DIR", "a directory of snapshots");
     private readonly Argument<string> _remote =
         Parameters.Operand("REMOTE", "a directory of rclone, as NAME:PATH or an absolute path");
@@ -30,7 +33,8 @@ internal sealed class SnapshotCopyCommand : CtlCommand
 
     public override string Details =>
         "It verifies each file before the upload, and never replaces a complete copy. "
-        + "It exits with 10 if it has copied the newest chain, but not all of an older one.";
+        + "It reads the newest snapshot back after its upload, before --keep deletes, and with --track once a day. "
+        + "It exits with 10 if it has copied the newest chain, but could not copy or delete an older one.";
 
     public override bool WarnsOfFallback => false;
 
@@ -44,33 +48,48 @@ internal sealed class SnapshotCopyCommand : CtlCommand
         var state = (tracks ? CopyState.Read(directory) : null) ?? CopyState.Empty;
         if (state.Remote != remote) state = CopyState.Empty with { Remote = remote };
         if (state.Keep != keep) state = state with { Keep = keep, LastFiles = [] };
-        if (ProblemOf(remote, directory) is { } problem)
+        if (ProblemOf(remote, directory) is { } problem) throw new UsageException(problem);
+        if (tracks && !remote.EndsWith('/') && ShellSyntax().IsMatch(remote))
         {
-            Record(state with { HasFailed = true });
-            throw new UsageException(problem);
+            throw new UsageException(
+                $"'{remote}' has a comment or shell syntax, which systemd keeps in a value. In {VariablesFile}, write "
+                + "only REMOTE=NAME:PATH in that line. If the directory has this name, end it with a slash");
         }
 
-        var rclone = new Rclone(remote, context.Streams.Environment("PATH") ?? "/usr/bin", context.Interrupted);
+        Action<CopyState>? record = tracks ? next => next.Write(directory, context.Say) : null;
+        var rclone = new Rclone(remote, context);
         try
         {
-            var copied = await new DirectoryCopy(directory, rclone, state, Record, context).RunAsync();
+            var copied = await new DirectoryCopy(directory, rclone, state, record, context).RunAsync();
             context.Print(copied.Json(), copied.Text());
-            return copied.Problems.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+            return copied.Problems.Count == 0 && !copied.HasSurplus ? ExitCode.Done : ExitCode.Partial;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new KvException(KvError.BadFile, e.Message);
         }
-
-        void Record(CopyState next)
-        {
-            if (tracks) next.Write(directory, context.Say);
-        }
     }
+
+    /// <summary>The unit's arguments come from a file, so a wrong one is a failed copy that no operator sees.</summary>
+    public override void OnRefused(ParseResult parse, Action<string> warn)
+    {
+        if (parse.GetResult(_track) is not { Implicit: false }) return;
+        var directory = parse.GetResult(_directory)?.Tokens.Select(Parameters.TextOf).FirstOrDefault();
+        if (!Directory.Exists(directory)) return;
+        ServiceUser.AssumeFor(directory);
+        var state = CopyState.Read(directory) ?? CopyState.Empty;
+        (state with { HasFailed = true }).Write(directory, warn);
+    }
+
+    /// <summary>A comment, a second statement, a substitution, or what follows a quote that is not closed.</summary>
+    [GeneratedRegex(@"\s(#|;|//)|[#;]\s|[;\s]$|[;\s][A-Z_]+=|\$[{(A-Z]|[`\n]")]
+    private static partial Regex ShellSyntax();
 
     /// <summary>rclone would take a mistyped remote for a local directory, and succeed.</summary>
     private static string? ProblemOf(string remote, string directory)
     {
+        if (remote.Length == 0)
+            return $"REMOTE is empty: in {VariablesFile}, write REMOTE=NAME:PATH with nothing before it";
         if (remote.Split('/')[0].Contains(':')) return null;
         if (!Path.IsPathRooted(remote)) return $"'{remote}' is no remote: write NAME:PATH, or an absolute path";
         if (IdOf(directory) is not { } own) return null;

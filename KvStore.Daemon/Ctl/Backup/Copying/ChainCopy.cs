@@ -14,7 +14,8 @@ internal sealed class ChainCopy(SnapshotChain chain, Rclone remote, Dictionary<s
     public string LastFile => chain.Files.TakeWhile(_copied.Contains).Select(NameOf).LastOrDefault("");
 
     /// <summary>Returns the path of a file relative to the directory.</summary>
-    public string NameOf(ChainFile file) => (file.Number == 0 ? "" : _folder) + Path.GetFileName(file.Path);
+    public static string NameOf(ChainFile file) =>
+        string.Join('/', file.Path.Split('/').TakeLast(file.Number == 0 ? 1 : 2));
 
     public void Add(ChainFile file) => _copied.Add(file);
 

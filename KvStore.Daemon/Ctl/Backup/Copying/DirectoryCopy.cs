@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Framework.Arguments;
@@ -11,11 +10,11 @@ namespace KvStore.Daemon.Ctl.Backup.Copying;
 /// One run of `snapshot copy`. It copies the newest chain first, and the files of a chain one by one, so that the copy
 /// never has a gap. It lists only the top level of the remote, and takes the rest from the state of the last run. After
 /// a new snapshot, a failure or an interruption, it compares all chains, and applies the retention. Each hour, it
-/// compares the newest chain, because the remote may lose a file.
+/// compares the newest chain, because the remote may lose a file. A copy counts only once it is verified.
 /// </summary>
-/// <param name="record">Gets each new state.</param>
-internal sealed partial class DirectoryCopy(
-    string directory, Rclone remote, CopyState state, Action<CopyState> record, CtlContext context)
+/// <param name="record">Gets each new state. Null if no state is kept.</param>
+internal sealed class DirectoryCopy(
+    string directory, Rclone remote, CopyState state, Action<CopyState>? record, CtlContext context)
 {
     private const long CompareEveryMs = 3_600_000;
 
@@ -24,6 +23,10 @@ internal sealed partial class DirectoryCopy(
 
     private readonly Dictionary<string, string> _lastFiles = new(state.LastFiles);
     private readonly Dictionary<string, string> _problems = [];
+    private readonly HashSet<string> _uploadedInTurn = [];
+    private readonly CopyVerification _verification =
+        new(remote, state.Verified, isTracked: record is not null, context.Streams.Time);
+
     private CopyState _state = state with { LastFiles = [] };
     private Dictionary<string, long> _stored = [];
     private int _files;
@@ -33,24 +36,23 @@ internal sealed partial class DirectoryCopy(
 
     public async Task<CopyDocument> RunAsync()
     {
-        record(_state);
+        Record(_state);
         try
         {
             var copied = await CopyAsync();
-            record(_state with { LastFiles = _lastFiles });
+            Record(_state with { LastFiles = _lastFiles });
             return copied;
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
-            record(_state with { HasFailed = true });
+            Record(_state with { HasFailed = true });
             throw;
         }
     }
 
     private static string NameOf(SnapshotChain chain) => Path.GetFileName(chain.SnapshotPath);
 
-    [GeneratedRegex(@"^kvd-upload-[0-9a-f]{16}\.part$")]
-    private static partial Regex Leftover();
+    private void Record(CopyState next) => record?.Invoke(next with { Verified = _verification.Last });
 
     private async Task<CopyDocument> CopyAsync()
     {
@@ -65,37 +67,53 @@ internal sealed partial class DirectoryCopy(
         }
 
         _stored = await remote.ListAsync("");
-        foreach (var name in _stored.Keys.Where(name => Leftover().IsMatch(name))) await remote.DeleteAsync(name);
+        var pruning = new RemotePruning(remote, _verification, context.Say);
+        await pruning.DeleteUploadsAsync(_stored.Keys);
         while (!await TurnAsync(chains))
         {
-            record(_state);
+            Record(_state);
             chains = SnapshotPath.ChainsIn(directory);
             _stored = await remote.ListAsync("");
         }
 
-        var deleted = comparesAll && _state.Keep is { } keep
-            ? await new RemotePruning(remote, _stored, context.Say).RunAsync(chains, keep) : [];
-        return new CopyDocument(_files, _bytes, deleted, [.. _problems.Values]);
+        if (comparesAll && _state.Keep is { } keep) await pruning.DeleteChainsAsync(_stored.Keys, chains, keep);
+        return new CopyDocument(_files, _bytes, pruning.Deleted, [.. _problems.Values])
+        {
+            HasSurplus = pruning.HasSurplus,
+        };
     }
 
     /// <summary>Returns false if older chains have files left.</summary>
     private async Task<bool> TurnAsync(SnapshotChain[] chains)
     {
         var beganMs = Time.GetUtcNow().ToUnixTimeMilliseconds();
+        _uploadedInTurn.Clear();
         await CopyChainAsync(chains[^1], isDue: () => false);
-        if (_problems.TryGetValue(NameOf(chains[^1]), out var problem))
+        try
         {
+            RequireCopied(chains[^1]);
+            await _verification.RunIfDueAsync(chains[^1], _uploadedInTurn);
+        }
+        catch (KvException)
+        {
+            Record(_state with { HasFailed = true });
             await CopyOlderAsync(chains, isDue: () => false);
-            throw new KvException(KvError.BadFile, $"the newest restore point is not copied: {problem}")
-            {
-                Advice = "the remote keeps its files. Save a snapshot now: 'sudo systemctl start kvd-snapshot'",
-            };
+            throw;
         }
 
         var began = Time.GetTimestamp();
         var isDone = await CopyOlderAsync(chains, isDue: () => Time.GetElapsedTime(began) > s_backlogTurn);
         _state = _state with { CopiedMs = beganMs, HasFailed = false };
         return isDone;
+    }
+
+    private void RequireCopied(SnapshotChain newest)
+    {
+        if (!_problems.TryGetValue(NameOf(newest), out var problem)) return;
+        throw new KvException(KvError.BadFile, $"the newest restore point is not copied: {problem}")
+        {
+            Advice = "the remote keeps its files. Save a snapshot now: 'sudo systemctl start kvd-snapshot'",
+        };
     }
 
     private async Task<bool> CopyOlderAsync(SnapshotChain[] chains, Func<bool> isDue)
@@ -114,7 +132,7 @@ internal sealed partial class DirectoryCopy(
         var uploaded = 0;
         foreach (var file in files)
         {
-            await UploadAsync(new FileInfo(file.Path), copy.NameOf(file));
+            await UploadAsync(new FileInfo(file.Path), ChainCopy.NameOf(file));
             copy.Add(file);
             uploaded++;
             if (isDue()) break;
@@ -128,9 +146,9 @@ internal sealed partial class DirectoryCopy(
     private async Task UploadAsync(FileInfo file, string name)
     {
         var bytes = file.Length;
-        var part = $"kvd-upload-{Random.Shared.NextInt64():x16}.part";
-        await remote.UploadAsync(file, part, name, replaces: _stored.ContainsKey(name));
+        await remote.UploadAsync(file, name, replaces: _stored.ContainsKey(name));
         _stored[name] = bytes;
+        _uploadedInTurn.Add(name);
         (_files, _bytes) = (_files + 1, _bytes + bytes);
     }
 }

@@ -1,34 +1,32 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Copying;
 
 /// <summary>
-/// A directory that rclone reaches. Each method runs rclone 1.60 or later, and throws a <see cref="KvException"/> if
-/// that fails. Names are relative to the directory.
+/// A directory that rclone reaches. A method throws a <see cref="KvException"/> if rclone fails. Names are relative to
+/// the directory.
 /// </summary>
-/// <param name="searchPath">The value of PATH.</param>
-internal sealed class Rclone(string remote, string searchPath, CancellationToken cancellation)
+internal sealed partial class Rclone(string remote, CtlContext context)
 {
-    private const int DirectoryNotFound = 3;
+    private readonly RcloneProgram _rclone = new(remote, context);
+    private bool? _isObjectStore;
 
-    /// <summary>With its default retries, rclone takes many minutes to report an unreachable remote.</summary>
-    private static readonly string[] s_options =
-        ["--quiet", "--ask-password=false", "--retries=1", "--low-level-retries=3", "--contimeout=10s"];
+    /// <summary>Whether this is the temporary name of an upload. From 1.63 on, rclone adds a suffix to it.</summary>
+    public static bool IsUpload(string name) => UploadName().IsMatch(name);
 
     public string PathOf(string name) => remote[^1] is ':' or '/' ? remote + name : $"{remote}/{name}";
 
     /// <summary>Returns the sizes by name. The names of directories end in a slash.</summary>
     public async Task<Dictionary<string, long>> ListAsync(string directory)
     {
-        var output = await RunAsync(["lsf", "--format=sp", "--", PathOf(directory)], mayBeMissing: true);
+        var output = await _rclone.RunAsync(["lsf", "--format=sp", "--", PathOf(directory)], mayBeMissing: true);
         var sizes = new Dictionary<string, long>();
-        foreach (var line in Lines(Encoding.UTF8.GetString(output)))
+        foreach (var line in Encoding.UTF8.GetString(output).Split('\n'))
         {
             if (line.Split(';', 2) is [var size, var name]
                 && long.TryParse(size, CultureInfo.InvariantCulture, out var bytes))
@@ -39,75 +37,69 @@ internal sealed class Rclone(string remote, string searchPath, CancellationToken
     }
 
     /// <summary>Returns the first bytes of a file, which include the head of a snapshot.</summary>
-    public Task<byte[]> ReadHeadAsync(string name) => RunAsync(["cat", "--count=1024", "--", PathOf(name)]);
+    public Task<byte[]> ReadHeadAsync(string name) => _rclone.RunAsync(["cat", "--count=1024", "--", PathOf(name)]);
 
-    /// <summary>Uploads a file under a temporary name, because not every backend hides an incomplete upload.</summary>
-    public async Task UploadAsync(FileInfo file, string part, string name, bool replaces)
+    /// <param name="read">Must read the file to its end. It may block.</param>
+    public Task DownloadAsync(string name, Action<Stream> read) =>
+        _rclone.StreamAsync(["cat", "--", PathOf(name)], pipe => Task.Run(() => read(pipe)));
+
+    /// <summary>Uploads a file so that its name never shows an incomplete one.</summary>
+    public async Task UploadAsync(FileInfo file, string name, bool replaces)
     {
-        await RunAsync(["copyto", "--no-check-dest", "--", file.FullName, PathOf(part)]);
-        await RunAsync(["moveto", replaces ? "--ignore-times" : "--ignore-existing", "--", PathOf(part), PathOf(name)]);
+        var ifExists = replaces ? "--ignore-times" : "--ignore-existing";
+        if (_isObjectStore ??= await IsObjectStoreAsync())
+        {
+            await _rclone.RunAsync(["copyto", ifExists, "--", file.FullName, PathOf(name)]);
+        }
+        else
+        {
+            var part = PathOf($"kvd-upload-{Random.Shared.NextInt64():x16}.part");
+            await _rclone.RunAsync(["copyto", "--no-check-dest", "--", file.FullName, part]);
+            await _rclone.RunAsync(["moveto", ifExists, "--", part, PathOf(name)]);
+        }
 
-        // The move also succeeds if the name was taken, and on S3 if its source has vanished.
-        var output = await RunAsync(["lsjson", "--stat", "--no-modtime", "--no-mimetype", "--", PathOf(name)]);
-        if (JsonElement.Parse(output).GetProperty("Size").GetInt64() == file.Length) return;
-        throw Failure($"{PathOf(name)} has another size than {file.FullName}", "give each host a remote of its own");
+        // rclone also succeeds if the name was taken.
+        var stored = await QueryAsync(["lsjson", "--stat", "--no-modtime", "--no-mimetype", "--", PathOf(name)]);
+        if ((long?)stored?["Size"] == file.Length) return;
+        throw RcloneProgram.Failure(
+            $"{PathOf(name)} has another size than {file.FullName}", "give each host a remote of its own");
     }
 
-    public Task DeleteAsync(string name) => RunAsync(["deletefile", "--", PathOf(name)]);
+    public Task DeleteAsync(string name) => _rclone.RunAsync(["deletefile", "--", PathOf(name)]);
 
     /// <summary>Deletes the increments in a directory, and then the directory if it is empty.</summary>
     public async Task DeleteIncrementsAsync(string directory)
     {
-        await RunAsync(["delete", "--include=/*.increment", "--", PathOf(directory)], mayBeMissing: true);
-        await RunAsync(["rmdirs", "--", PathOf(directory)], mayBeMissing: true);
+        await _rclone.RunAsync(["delete", "--include=/*.increment", "--", PathOf(directory)], mayBeMissing: true);
+        await _rclone.RunAsync(["rmdirs", "--", PathOf(directory)], mayBeMissing: true);
     }
 
-    private static string[] Lines(string text) => text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    [GeneratedRegex(@"^kvd-upload-[0-9a-f]{16}\.part(\.[^/]+)?$")]
+    private static partial Regex UploadName();
 
-    private static KvException Failure(string problem, string advice) =>
-        new(KvError.BadFile, problem) { Advice = advice };
-
-    private async Task<byte[]> RunAsync(string[] arguments, bool mayBeMissing = false)
+    /// <summary>
+    /// An object store shows an upload only when it is complete. It renames by a copy and a deletion, which doubles the
+    /// size of a versioned bucket, and fails in an append-only one. SMB has buckets, too, but it can rename.
+    /// </summary>
+    private async Task<bool> IsObjectStoreAsync()
     {
-        using var process = Start(arguments);
-        using var output = new MemoryStream();
-        try
-        {
-            process.StandardInput.Close();
-            var errors = process.StandardError.ReadToEndAsync(cancellation);
-            await Task.WhenAll(errors, process.StandardOutput.BaseStream.CopyToAsync(output, cancellation));
-            await process.WaitForExitAsync(cancellation);
-            if (process.ExitCode == 0 || (mayBeMissing && process.ExitCode == DirectoryNotFound))
-                return output.ToArray();
-            var cause = string.Join(' ', Lines(await errors).TakeLast(2));
-            throw Failure(
-                $"'rclone {arguments[0]}' has failed with status {process.ExitCode}: {cause}",
-                $"check the network, and the remote's configuration and permissions: try 'rclone lsf {remote}'. "
-                + "No backup is lost, and the next run continues the copy");
-        }
-        finally
-        {
-            process.Kill();
-        }
+        var features = (await QueryAsync(["backend", "features", "--", remote]))?["Features"];
+        return Has("BucketBased") && !Has("Move") && !Has("PartialUploads");
+
+        bool Has(string feature) => (bool?)features?[feature] == true;
     }
 
-    private Process Start(string[] arguments)
+    private async Task<JsonNode?> QueryAsync(string[] arguments)
     {
-        const string Install = "install it with 'sudo apt install rclone' or 'sudo dnf install rclone'";
-        var program = searchPath.Split(':').Where(Path.IsPathRooted).Select(folder => Path.Combine(folder, "rclone"))
-            .FirstOrDefault(File.Exists) ?? throw Failure("rclone is not installed", Install);
         try
         {
-            return Process.Start(new ProcessStartInfo(program, [.. s_options, .. arguments])
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            })!;
+            return JsonNode.Parse(await _rclone.RunAsync(arguments));
         }
-        catch (Win32Exception e)
+        catch (JsonException)
         {
-            throw Failure($"cannot run {program}: {e.Message}", Install);
+            throw RcloneProgram.Failure(
+                $"the output of 'rclone {arguments[0]}' is not JSON",
+                "remove the RCLONE_ variable or the wrapper script that writes to its standard output");
         }
     }
 }

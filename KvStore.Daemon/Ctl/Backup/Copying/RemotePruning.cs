@@ -1,4 +1,6 @@
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Copying;
@@ -8,49 +10,86 @@ namespace KvStore.Daemon.Ctl.Backup.Copying;
 /// given the newest chain the oldest name, so every chain that the local directory has stays. So do those of other
 /// clusters, and those that are dated after the newest local one.
 /// </summary>
-/// <param name="stored">The sizes of the remote's files by name.</param>
-internal sealed class RemotePruning(Rclone remote, Dictionary<string, long> stored, Action<string> warn)
+internal sealed class RemotePruning(Rclone remote, CopyVerification verification, Action<string> warn)
 {
-    /// <summary>Returns the names of the deleted snapshots.</summary>
+    /// <summary>The names of the deleted snapshots.</summary>
+    public List<string> Deleted { get; } = [];
+
+    /// <summary>Whether a chain could not be deleted.</summary>
+    public bool HasSurplus { get; private set; }
+
+    /// <summary>Deletes what interrupted uploads have left.</summary>
+    /// <param name="stored">The names of the remote's files.</param>
+    public async Task DeleteUploadsAsync(IEnumerable<string> stored)
+    {
+        foreach (var name in stored.Where(Rclone.IsUpload))
+        {
+            try
+            {
+                await remote.DeleteAsync(name);
+            }
+            catch (KvException failure)
+            {
+                WarnOfKept(name, "deleted", failure);
+            }
+        }
+    }
+
+    /// <param name="stored">The names of the remote's files.</param>
     /// <param name="chains">The local chains, oldest first. The last one is completely copied.</param>
-    public async Task<List<string>> RunAsync(SnapshotChain[] chains, long keep)
+    /// <exception cref="KvException">The copy of that one fails its verification. Nothing was deleted.</exception>
+    public async Task DeleteChainsAsync(ICollection<string> stored, SnapshotChain[] chains, long keep)
     {
         var newest = Path.GetFileName(chains[^1].SnapshotPath);
-        var names = stored.Keys
+        var names = stored
             .Where(name => SnapshotDirectory.TimeOf(name) <= SnapshotDirectory.TimeOf(newest))
             .OrderDescending(StringComparer.Ordinal).ToList();
-        var deleted = new List<string>();
-        if (names.Count <= keep) return deleted;
+        if (names.Count <= keep) return;
 
         // A local file that was damaged after its upload cannot vouch for its copy.
-        if (ChainFile.TryRead(chains[^1].SnapshotPath, out _) is not { Head.ClusterId: var cluster }) return deleted;
+        if (ChainFile.TryRead(chains[^1].SnapshotPath, out _) is not { Head.ClusterId: var cluster }) return;
         var local = chains.Select(chain => Path.GetFileName(chain.SnapshotPath)).ToHashSet();
         var counted = 0;
         foreach (var name in names)
         {
             if (await ClusterOfAsync(name) != cluster) continue;
             if (++counted <= keep || local.Contains(name)) continue;
-
-            // The snapshot goes last, so that the next run finds what an interrupted one has left.
-            await remote.DeleteIncrementsAsync(Path.ChangeExtension(name, SnapshotChain.DirectorySuffix));
-            await remote.DeleteAsync(name);
-            deleted.Add(name);
+            await verification.RequireFreshAsync(chains[^1]);
+            await DeleteChainAsync(name, stored);
         }
+    }
 
-        return deleted;
+    private async Task DeleteChainAsync(string name, ICollection<string> stored)
+    {
+        var increments = Path.ChangeExtension(name, SnapshotChain.DirectorySuffix);
+        try
+        {
+            // The snapshot goes last, so that the next run finds what an interrupted one has left.
+            if (stored.Contains($"{increments}/")) await remote.DeleteIncrementsAsync(increments);
+            await remote.DeleteAsync(name);
+            Deleted.Add(name);
+        }
+        catch (KvException failure)
+        {
+            HasSurplus = true;
+            WarnOfKept(name, "deleted", failure);
+        }
     }
 
     private async Task<UInt128?> ClusterOfAsync(string name)
     {
-        using var head = new MemoryStream(await remote.ReadHeadAsync(name));
         try
         {
+            using var head = new MemoryStream(await remote.ReadHeadAsync(name));
             return new SnapshotReader(head).Head.ClusterId;
         }
-        catch (SnapshotException e)
+        catch (Exception failure) when (failure is SnapshotException or KvException)
         {
-            warn($"kvctl: {remote.PathOf(name)} is kept, because it cannot be read: {e.Message}");
+            WarnOfKept(name, "read", failure);
             return null;
         }
     }
+
+    private void WarnOfKept(string name, string action, Exception failure) => warn(RawArguments.Printable(
+        $"kvctl: {remote.PathOf(name)} is kept, because it cannot be {action}: {failure.Message}"));
 }

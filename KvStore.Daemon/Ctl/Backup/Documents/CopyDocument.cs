@@ -16,6 +16,9 @@ internal sealed record CopyDocument(int Files, long Bytes, List<string> Deleted,
         .Add("problems", Shape.Texts, copy => copy.Problems,
             "human-readable: why older chains are not completely copied");
 
+    /// <summary>Whether the remote has refused a deletion of --keep. A warning has said why.</summary>
+    public bool HasSurplus { get; init; }
+
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     public string Text() =>
