@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Daemon.Backup;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -8,18 +9,21 @@ using static KvStore.Tests.Systemd.SystemdCluster;
 
 namespace KvStore.Tests.Systemd;
 
-/// <summary>The backup guide and the runbook "Undo a mistake", with the real timer.</summary>
+/// <summary>The backup guide and the runbook "Undo a mistake", with the real timer and an S3 server.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
 internal sealed class BackupRunbookTests
 {
-    private const string Copy = "/mnt/backup/kvd";
+    private const string Copy = HostBucket.Storage;
+    private const string Variables = "/etc/default/kvd-snapshot";
+    private const string CopyState = "/var/lib/kvd-snapshots/.copy.json";
 
     [Test]
     public void A_prefix_returns_under_load_and_the_cluster_returns_from_the_copy()
     {
         if ((BlockedReason() ?? (SystemTool.Exists("rclone") ? null : "rclone is not installed")) is { } reason) Assert.Ignore(reason);
+        CurrentRclone.Require();
         var secret = Convert.ToHexString(System.Security.Cryptography.RandomNumberGenerator.GetBytes(32));
         string archive, shop;
         long destroyedAt;
@@ -33,6 +37,7 @@ internal sealed class BackupRunbookTests
             host.Run("kvctl history enable shop/");
             UndoDeletion(host, "Roll back", shop);
 
+            UpgradeRclone(host);
             AwaitCopy(host);
             host.Run("systemctl is-active writer; systemctl is-active kvd-snapshot.timer");
             cluster.Hosts[1].Try("kvctl cluster status").Out.ShouldMatch("The newest restore point is .* old, on host1.");
@@ -47,10 +52,12 @@ internal sealed class BackupRunbookTests
         using var rebuilt = new SystemdCluster();
         var first = Deploy(rebuilt, secret);
         first.Run($"mkdir -p {Copy}; base64 -d | tar -xz -C {Copy}", archive);
-        InstallRemote(first);
+        HostBucket.Start(first);
         var guide = File.ReadLines(Path.Combine(SourceFiles.Root, "docs/how-to/back-up-and-restore.md"));
         var steps = guide.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal));
         first.Run(string.Join('\n', steps).Replace("sudo ", "")).ShouldContain("Consistent as of");
+        first.Run($"{HostBucket.Rclone} --config {HostBucket.Config} copy vault: /tmp/again");
+        first.Run("diff -r /tmp/again /var/tmp/kvd-restore");
         first.Run("kvctl export shop/").ShouldBe(shop);
         var numbers = first.Run("kvctl export n/ | jq -r '.key.utf8[2:]' | sort -n").Split('\n');
         numbers.ShouldBe(Enumerable.Range(1, numbers.Length).Select(number => $"{number}"));
@@ -66,13 +73,31 @@ internal sealed class BackupRunbookTests
             host.Try($"kvctl cluster status --json | jq -e '.backup_copy > \"{now}\"'").ExitCode == 0);
     }
 
-    /// <summary>The guide's encrypted remote, with a directory in place of the bucket.</summary>
-    private static void InstallRemote(SystemdHost host)
+    /// <summary>Without its state, the next run also compares and verifies what the other rclone has uploaded.</summary>
+    private static void UpgradeRclone(SystemdHost host)
     {
-        const string Config = "/etc/kvd/rclone.conf";
-        var password = host.Run("rclone obscure test");
-        var remotes = new HowTo("back-up-and-restore.md")[Config];
-        host.Install(Config, remotes.Replace("s3:BUCKET/kvd", Copy).Replace("PASSWORD", password));
+        Await("the system's rclone has copied", () =>
+            host.Try("kvctl cluster status --json | jq -e .backup_copy").ExitCode == 0);
+        host.Run($"ln -s {HostBucket.Rclone} /usr/local/bin/rclone; systemctl stop kvd-snapshot-copy; rm {CopyState}");
+    }
+
+    private static void TryVariables(SystemdHost host)
+    {
+        const string Reset = "systemctl stop kvd-snapshot-copy; systemctl reset-failed";
+        foreach (var slip in (string[])["export REMOTE=vault:", "REMOTE=vault:\nREMOTE_KEEP=30 # days"])
+        {
+            host.Install(Variables, $"{slip}\n");
+            host.Run($"{Reset}; rm -f {CopyState}; systemctl start --no-block kvd-snapshot-copy");
+            Await("the failure is recorded", () => host.Try($"jq -e .has_failed {CopyState}").ExitCode == 0);
+            Await("check reports it", () => host.Try("kvctl check").Out.Contains("the last attempt has failed"));
+            host.Try("kvctl doctor").Out.ShouldContain($"of {Variables}, systemd");
+        }
+
+        foreach (var off in (string[])["# REMOTE=vault:\nREMOTE_KEEP=9", "REMOTE=vault:\nREMOTE="])
+        {
+            host.Install(Variables, $"{off}\n");
+            host.Run($"{Reset}; systemctl start kvd-snapshot-copy; test ! -e {CopyState}; {Reset}");
+        }
     }
 
     private static SystemdHost Deploy(SystemdCluster cluster, string secret)
@@ -93,11 +118,13 @@ internal sealed class BackupRunbookTests
         const string Units = "/etc/systemd/system";
         host.Run("systemctl start kvd-snapshot-copy; systemctl show -P ActiveState kvd-snapshot-copy")
             .ShouldBe("inactive", "without a remote, the unit is skipped");
-        InstallRemote(host);
-        host.Install("/etc/default/kvd-snapshot", "REMOTE=vault:\n");
+        host.Run("install -d -o kvd -g kvd -m 750 /var/lib/kvd-snapshots");
+        TryVariables(host);
+        HostBucket.Start(host);
+        host.Install(Variables, "REMOTE=vault:\n");
         host.Install("/usr/local/bin/writer", "n=1\nwhile kvctl put n/$n $(date +%s) --quiet --timeout 30s; do n=$((n + 1)); sleep 0.02; done\n");
         host.Install($"{Units}/writer.service", "[Service]\nExecStart=/bin/sh /usr/local/bin/writer\n");
-        host.Run($"install -d -o kvd -g kvd -m 750 {Copy}; systemctl daemon-reload; systemctl start writer kvd-snapshot-incremental.service");
+        host.Run("systemctl daemon-reload; systemctl start writer kvd-snapshot-incremental.service");
 
         // The timer must be able to continue a chain to which root has added.
         host.Run("kvctl snapshot save --incremental /var/lib/kvd-snapshots");

@@ -61,6 +61,9 @@ internal sealed class SystemdHost : IDisposable
 
     public void Install(string path, string text, string mode = "644") => Run($"mkdir -p \"$(dirname '{path}')\"; cat > '{path}'; chmod {mode} '{path}'", text);
 
+    /// <summary>Copies a file of this machine to the host.</summary>
+    public void CopyIn(string source, string path) => File.Copy(source, $"/proc/{_systemdPid}/root{path}");
+
     public override string ToString() => Name;
 
     /// <summary>Kills systemd with SIGKILL, which ends all processes of the host, and waits until its traces are removed.</summary>
