@@ -26,7 +26,7 @@ internal sealed class HttpListeners : IDisposable
         EventLoops loops, ILogger log)
     {
         if (config is { Api: null, Etcd: null }) return;
-        _certificates = new ServerCertificates(config, () => host.Cluster, log);
+        _certificates = new ServerCertificates(config, () => host.Cluster, log, () => host.PreferredHosts);
         var hosts = HttpRoutes.HostsOf(host, config);
         try
         {

@@ -26,7 +26,7 @@ internal static class HttpRoutes
         () =>
         [
             .. config.HttpHosts, config.NodeName, config.Http.Host, config.Listen.Host, config.Advertise?.Host ?? "",
-            .. config.TlsNames, config.Api?.Host ?? "", config.Etcd?.Host ?? "",
+            .. config.TlsNames, config.Api?.Host ?? "", config.Etcd?.Host ?? "", .. host.PreferredHosts,
             HostPort.TryParse(host.Lifecycle.Cluster?.Topology.Find(host.Lifecycle.Self)?.Address ?? "", out var known) ? known.Host : "",
         ],
         HostCheck.SystemNamesAsync);

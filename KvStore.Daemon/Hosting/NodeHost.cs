@@ -106,6 +106,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public NodeLifecycle Lifecycle { get; }
 
+    /// <inheritdoc cref="PreferredAddresses.Hosts"/>
+    internal IEnumerable<string> PreferredHosts => _addressMonitor.Preferred.Hosts;
+
     public string Name => _config.NodeName;
 
     public OverviewSource Overview { get; }

@@ -24,13 +24,12 @@ internal sealed record AddressProbe(ulong? Boot, bool IsIndirect, IReadOnlyList<
     {
         if (await members.BootAtAsync(self.Address, self.Incarnation, cluster, identity, stop) is { } direct)
             return new AddressProbe(direct, IsIndirect: false, []);
-        var request = Encode(self);
         List<ClusterMember> unreaching = [];
         foreach (var other in cluster.Topology.Members.Where(member => member.Id != self.Id).TakeWhile(_ => unreaching.Count < MaxUnreaching))
         {
             try
             {
-                var found = await members.AskSignedAsync(other.Address, PeerFrame.Probe, request, ReadAnswer, members.Timeouts.RequestWithProbe, cluster, stop);
+                var found = await AskAsync(other, self, cluster, members, stop);
                 if (found.Boot is not null) return found;
                 unreaching.Add(other);
             }
@@ -42,6 +41,13 @@ internal sealed record AddressProbe(ulong? Boot, bool IsIndirect, IReadOnlyList<
 
         return new AddressProbe(Boot: null, IsIndirect: false, unreaching);
     }
+
+    /// <summary>Lets another member probe the address of <paramref name="self"/>.</summary>
+    /// <exception cref="KvException">That member does not answer, or cannot probe.</exception>
+    public static Task<AddressProbe> AskAsync(
+        ClusterMember other, ClusterMember self, ClusterFile cluster, MemberClient members, CancellationToken stop) =>
+        members.AskSignedAsync(
+            other.Address, PeerFrame.Probe, Encode(self), ReadAnswer, members.Timeouts.RequestWithProbe, cluster, stop);
 
     /// <summary>The part of the member that is asked.</summary>
     /// <exception cref="KvException">No member has signed the request, or this process cannot ask now.</exception>

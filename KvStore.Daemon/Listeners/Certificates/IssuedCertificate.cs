@@ -8,7 +8,7 @@ using KvStore.Protocol.Links;
 namespace KvStore.Daemon.Listeners.Certificates;
 
 /// <summary>The certificate that a node issues to itself from the cluster's CA. It issues a new one when the CA or a name changes.</summary>
-/// <param name="localNames">The names and addresses that the kernel knows.</param>
+/// <param name="localNames">The names and addresses that are known without a resolver.</param>
 /// <param name="resolvedNames">The names that the resolver knows. None if it fails.</param>
 internal sealed class IssuedCertificate(KvdConfig config, Func<ClusterFile?> cluster, Func<string[]> localNames, Func<Task<string[]>> resolvedNames)
     : ICertificateSource

@@ -17,14 +17,17 @@ internal sealed class ServerCertificates : IDisposable
     private readonly ICertificateSource _source;
     private readonly PeriodicTimer _timer;
 
+    /// <param name="aliases">More names for an issued certificate, which may change.</param>
     /// <exception cref="ConfigException">The operator's files cannot be used.</exception>
-    public ServerCertificates(KvdConfig config, Func<ClusterFile?> cluster, ILogger log)
+    public ServerCertificates(
+        KvdConfig config, Func<ClusterFile?> cluster, ILogger log, Func<IEnumerable<string>>? aliases = null)
     {
         // Its static constructor lets a user without a home directory build certificate chains.
         RuntimeHelpers.RunClassConstructor(typeof(TlsKey).TypeHandle);
         _source = config is { TlsCertFile: { } certificate, TlsKeyFile: { } key }
             ? new OperatorCertificate(certificate, key, log)
-            : new IssuedCertificate(config, cluster, HostAddresses.WithName, HostCheck.SystemNamesAsync);
+            : new IssuedCertificate(
+                config, cluster, () => [.. HostAddresses.WithName(), .. aliases?.Invoke() ?? []], HostCheck.SystemNamesAsync);
         Clients = config is { TlsClientCaFile: { } authorities, Etcd: not null } ? new ClientAuthorities(authorities, log) : null;
         _timer = new PeriodicTimer(Clients is null ? _source.RefreshInterval : TimeSpan.FromSeconds(1));
         _ = Task.Run(() => RefreshAsync(log));

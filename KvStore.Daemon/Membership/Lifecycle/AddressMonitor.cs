@@ -14,7 +14,8 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
 /// Probes the address by which the cluster knows this node. If another process answers there as this member, this one must stop. If no process answers
-/// there for a while, not even to the other members, this node has a new address, and announces it.
+/// there for a while, not even to the other members, this node has a new address, and announces it. It returns to one of its
+/// <see cref="PreferredAddresses"/> once that leads to it.
 /// </summary>
 internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
@@ -37,6 +38,10 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
 
     /// <summary>Whether only another member reached this node's address at the last successful probe.</summary>
     private bool _isBehindNat;
+
+    private uint _returnAttempts;
+
+    public PreferredAddresses Preferred { get; } = new(files, config);
 
     /// <summary>Probes until the monitor is disposed.</summary>
     /// <param name="fatal">Called if this directory is a clone. Nothing else is a reason to stop: this host may lack descriptors or space for a moment.</param>
@@ -83,9 +88,11 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             if (boot != lifecycle.Identity.Boot) throw new ClonedDirectoryException(DuplicateNodeCheck.Explain(self));
             OriginalMark.Put(files, config.DataDirectory);
             (_missingSince, _isBehindNat) = (null, probe.IsIndirect);
+            Preferred.OnReached(self.Address);
             if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address)
                 await AnnounceAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
             else lifecycle.Node?.ReportAddressBlockedReason("");
+            await ReturnAsync(cluster, self, stop);
             return;
         }
 
@@ -93,6 +100,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
         var isAlone = probe.Unreaching.Count == 0;
         if (isAlone && _isBehindNat) return;
         _missingSince ??= Stopwatch.GetTimestamp();
+        Preferred.OnMissing(self.Address);
         if (isAlone) lifecycle.Node?.ReportAddressBlockedReason($"this host does not reach {self.Address}, and no other member answers");
         else if (Stopwatch.GetElapsedTime(_missingSince.Value) >= TimeoutAt(self.Address)) await AnnounceAsync(probe.Unreaching, cluster, self, stop);
         else lifecycle.Node?.ReportAddressBlockedReason("");
@@ -131,6 +139,44 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
         HostPort.TryParse(address, out var known) && IPAddress.TryParse(known.Host, out _) && OriginalMark.IsIn(files, config.DataDirectory)
             ? s_timeoutOfOriginal : s_timeout;
 
+    /// <summary>
+    /// Tries one preferred address. The present one works, so all live members must reach the other one first: some
+    /// name servers get a record later than others.
+    /// </summary>
+    private async Task ReturnAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
+    {
+        var candidates = Preferred.CandidatesFor(self, cluster.Topology);
+        if (candidates.Length == 0 || lifecycle.Node is not { ReachesMajority: true } node) return;
+        var moved = self with { Address = candidates[_returnAttempts++ % candidates.Length] };
+        var others = cluster.Topology.Members.Where(member => member.Id != self.Id && node.IsAlive(member.Id)).ToList();
+        try
+        {
+            foreach (var other in others)
+            {
+                var probe = await AddressProbe.AskAsync(other, moved, cluster, _members, stop);
+                if (probe.Boot != lifecycle.Identity.Boot) return;
+            }
+
+            foreach (var other in others)
+                if (await TryMoveAsync(other, moved, cluster, stop)) return;
+        }
+        catch (KvException failure) when (!stop.IsCancellationRequested)
+        {
+            log.LogWarning("{Name} could not try the address {Address}: {Reason}", self.Name, moved.Address, failure.Message);
+        }
+    }
+
+    /// <summary>Asks another member to change this member's address.</summary>
+    /// <exception cref="KvException">It refuses, or does not answer.</exception>
+    private async Task<bool> TryMoveAsync(ClusterMember other, ClusterMember moved, ClusterFile cluster, CancellationToken stop)
+    {
+        var newer = await _members.ClusterFileAsync(other, moved, cluster, DateTimeOffset.UtcNow, stop);
+        if (newer is null || newer.Topology.Find(moved.Id)?.Address != moved.Address) return false;
+        log.LogWarning("the cluster knows {Name} by its new address {Address}", moved.Name, moved.Address);
+        lifecycle.Adopt(newer.Topology);
+        return true;
+    }
+
     private async Task AnnounceAsync(IEnumerable<ClusterMember> others, ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         var blockedReason = "";
@@ -140,10 +186,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             if ($"{address}" == self.Address) continue;
             try
             {
-                var newer = await _members.ClusterFileAsync(other, self with { Address = $"{address}" }, cluster, DateTimeOffset.UtcNow, stop);
-                if (newer?.Topology.Find(self.Id)?.Address != $"{address}") continue;
-                log.LogWarning("the cluster knows {Name} by its new address {Address}", self.Name, address);
-                lifecycle.Adopt(newer.Topology);
+                if (!await TryMoveAsync(other, self with { Address = $"{address}" }, cluster, stop)) continue;
                 lifecycle.Node?.ReportAddressBlockedReason("");
                 return;
             }
