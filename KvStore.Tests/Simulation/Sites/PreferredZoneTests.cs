@@ -22,9 +22,9 @@ internal sealed class PreferredZoneTests
 
     /// <summary>At 300 ms, a zone that is not preferred would hand all its primaries over.</summary>
     [Test]
-    public void A_distant_preferred_zone_leads_also_after_restarts([Values(30, 300)] int roundTripMs)
+    public void A_distant_preferred_zone_leads_also_after_restarts([Values(30, 300)] int roundTripMs, [Range(1UL, 3UL)] ulong seed)
     {
-        using var scene = new SiteScene("aab", preferred: ["b"], options: NoRepair);
+        using var scene = new SiteScene("aab", seed, preferred: ["b"], options: NoRepair);
         scene.Cluster.Network.Delay = (from, to, _) => from.Value == 3 || to.Value == 3 ? roundTripMs * 500_000L : 0;
         scene.Pass(40);
         scene.Cluster[3].PrimaryCount.ShouldBe(16);
@@ -33,6 +33,7 @@ internal sealed class PreferredZoneTests
         scene.Cluster.Restart(3);
         scene.AwaitBalance();
         scene.Cluster[3].PrimaryCount.ShouldBe(16);
+        scene.Cluster[3].Replicas.ShouldAllBe(replica => replica.Raft.Term.Value == 3, "one failover and one failback");
     }
 
     [Test]

@@ -48,6 +48,17 @@ internal sealed class LeaderBalancer(
     /// </summary>
     public void Campaign(ReplicaStatus status) => Campaign(status, DelayOf(status));
 
+    /// <summary>
+    /// Schedules a campaign while another one is in progress, as after a leader transfer. A distant candidate needs a round
+    /// trip to get its votes and to claim the partition. An earlier campaign would depose it, after each failback again.
+    /// </summary>
+    public void CampaignAfterElection(ReplicaStatus status)
+    {
+        var roundTripNs = status.Configuration.Voters.Max(voter =>
+            peers.TryGetValue(voter.Node, out var peer) && peer.Alive ? peer.RoundTrips.Read(context.NowNs) : 0);
+        Campaign(status, DelayOf(status) + roundTripNs);
+    }
+
     /// <summary>Begins a round, in which <see cref="Rebalance"/> is called for each partition that is led here.</summary>
     public void BeginRound(long now)
     {

@@ -130,7 +130,9 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     private void DropClaim(int partition)
     {
         _known[partition].Node = default;
-        if (StatusOf(partition) is { } status) balancer.Campaign(status);
+        if (StatusOf(partition) is not { } status) return;
+        if (status.Read().Term > _known[partition].Term) balancer.CampaignAfterElection(status);
+        else balancer.Campaign(status);
     }
 
     private bool HasClaimsOfAllVoters(ReplicaStatus status)
