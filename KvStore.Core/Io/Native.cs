@@ -87,6 +87,16 @@ internal static unsafe partial class Native
     [LibraryImport(LibC, EntryPoint = "posix_fadvise")]
     public static partial int Advise(FileDescriptor file, long offset, long length, int advice);
 
+    /// <summary>Returns -1 if it fails.</summary>
+    [LibraryImport(LibC, EntryPoint = "mmap")]
+    public static partial nint Map(nint address, nuint length, int protection, int flags, FileDescriptor file, long offset);
+
+    [LibraryImport(LibC, EntryPoint = "munmap")]
+    public static partial int Unmap(nint address, nuint length);
+
+    [LibraryImport(LibC, EntryPoint = "mincore")]
+    public static partial int ResidentPages(nint address, nuint length, out byte first);
+
     [LibraryImport(LibC, EntryPoint = "fsync", SetLastError = true)]
     public static partial int Sync(FileDescriptor file);
 

@@ -7,6 +7,7 @@ namespace KvStore.Core.Io;
 internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, DirectIo? direct = null) : IFile
 {
     private const long FirstExtentBytes = 16 << 10;
+    private const long UsualFolioBytes = 2 << 20;
 
     /// <summary>The largest unit of the page cache: as many pages as a page table has entries. With pages of 4 KiB, that is 2 MiB.</summary>
     private static readonly long s_maxFolioBytes = (long)Environment.SystemPageSize * (Environment.SystemPageSize / sizeof(long));
@@ -50,12 +51,22 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, Dire
         }
     }
 
-    public (long From, long To) DropCached(long offset, long length)
+    public (long From, long To) DropCached(long offset, long length) =>
+        DropCached(offset, length, UsualFolioBytes, s_maxFolioBytes);
+
+    /// <summary>
+    /// Linux keeps a folio that reaches beyond the range, and folios are aligned to their size. With large pages, the
+    /// largest one exceeds a table. So the range grows only while one of its ends stays in the cache.
+    /// </summary>
+    internal (long From, long To) DropCached(long offset, long length, long minFolioBytes, long maxFolioBytes)
     {
-        // Linux keeps a folio that reaches beyond the range. Folios are aligned to their size, so none crosses these bounds.
-        var (from, to) = (offset & -s_maxFolioBytes, (offset + length + s_maxFolioBytes - 1) & -s_maxFolioBytes);
-        _ = Native.Advise(descriptor, from, to - from, Native.DoNotNeed);
-        return (from, to);
+        for (var unit = minFolioBytes; ; unit *= 2)
+        {
+            var (from, to) = (offset & -unit, (offset + length + unit - 1) & -unit);
+            _ = Native.Advise(descriptor, from, to - from, Native.DoNotNeed);
+            if (unit >= maxFolioBytes || to == from) return (from, to);
+            if (!MayBeCached(from) && !MayBeCached(to - Environment.SystemPageSize)) return (from, to);
+        }
     }
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
@@ -147,4 +158,15 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, Dire
     }
 
     private static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Native.Interrupted;
+
+    /// <summary>A read cannot tell, because it brings the page into the cache.</summary>
+    private bool MayBeCached(long pageOffset)
+    {
+        const int Readable = 1, Shared = 1;
+        var page = Native.Map(address: 0, length: 1, Readable, Shared, descriptor, pageOffset);
+        if (page == -1) return true;
+        var mayBeCached = Native.ResidentPages(page, length: 1, out var state) != 0 || (state & 1) != 0;
+        _ = Native.Unmap(page, length: 1);
+        return mayBeCached;
+    }
 }

@@ -37,6 +37,31 @@ internal sealed partial class PageCacheTests
         }
     }
 
+    /// <summary>The sizes are those of pages of 64 KiB, scaled down to the folios that this machine may have.</summary>
+    [Test]
+    public void The_dropped_range_grows_with_the_folios_in_the_cache_and_not_with_the_largest_possible_one()
+    {
+        var directory = Directory.CreateTempSubdirectory("kvd-cache-");
+        try
+        {
+            const int Offset = (5 << 20) + (64 << 10);
+            using var file = (OsFile)new OsFileSystem().Open(Path.Combine(directory.FullName, "table"), FileOpenMode.CreateNew);
+            file.Write(0, new byte[FileBytes]);
+            file.DataSync();
+            var (from, to) = file.DropCached(Offset, 4096, minFolioBytes: 64 << 10, maxFolioBytes: 512 << 20);
+            var (cached, atEnd) = (CachedPages(file.Path, from, Math.Min(to, FileBytes)), CachedPages(file.Path, 8 << 20, FileBytes));
+            atEnd.ShouldBeGreaterThan(0);
+
+            // A file system in memory drops nothing.
+            file.DropCached(0, FileBytes);
+            cached.ShouldBe(CachedPages(file.Path, from, Math.Min(to, FileBytes)));
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
     private static int CachedPages(string path, long from, long to)
     {
         using var mapping = MemoryMappedFile.CreateFromFile(path);
