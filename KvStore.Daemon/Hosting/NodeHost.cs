@@ -305,7 +305,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var answered = _limits!.DrainAsync();
         if (!answered.Wait(AnswerTimeout))
             _log.LogInformation("some requests did not finish within {Timeout} s of the shutdown; their outcome is unknown", AnswerTimeout.TotalSeconds);
-        if (Node?.Counters is { } counters && Volatile.Read(ref counters.AtRiskWrites) + counters.DetachedWrites is > 0 and var alone)
+        if (Node?.Counters.Unreplicated is var (atRisk, detached) && atRisk + detached is > 0 and var alone)
             _log.LogWarning("{Count} fast writes may be only on this node, and are missing until it starts again", alone);
         Node?.Stop();
         Links?.SayGoodbye();

@@ -351,9 +351,8 @@ public sealed class Coordinator
         ThisNode.Drained = !isUndo;
         if (!isUndo) new LeaderDrain(ThisNode, _replicaMap, Heartbeats).HandOver();
         var led = _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
-
-        // A write at risk may become a detached one meanwhile. Read in this order, at least one of the two counters has it.
-        return new DrainReply((uint)led, (ulong)(ThisNode.Counters.AtRiskWrites + ThisNode.Counters.DetachedWrites));
+        var (atRisk, detached) = ThisNode.Counters.Unreplicated;
+        return new DrainReply((uint)led, (ulong)(atRisk + detached));
     }
 
     internal Shard ShardOf(PartitionId partition) => _replicaMap.ShardOf(partition);

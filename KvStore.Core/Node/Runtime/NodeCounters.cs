@@ -98,4 +98,10 @@ public sealed class NodeCounters
         Interlocked.Add(ref AtRiskWrites, writes);
         Interlocked.Add(ref AtRiskBytes, bytes);
     }
+
+    /// <summary>
+    /// The fast writes that only this node may have. A shard counts a salvaged write as detached before it stops counting
+    /// it as at risk. So one of the numbers has it if they are loaded in this order, which arm64 keeps only for volatile reads.
+    /// </summary>
+    internal (long AtRisk, long Detached) Unreplicated => (Volatile.Read(ref AtRiskWrites), Volatile.Read(ref DetachedWrites));
 }
