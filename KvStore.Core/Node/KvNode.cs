@@ -50,6 +50,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     private readonly Shard[] _shards;
     private readonly ReplicaMap _replicaMap;
     private readonly ReplicaLifecycle _replicas;
+    private readonly OrphanStore _orphans;
     private readonly Heartbeats _heartbeats;
     private readonly HealthReporter _health;
     private readonly PeerWatermarks _watermarks;
@@ -82,7 +83,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         (_storage, _wal, WalReport) = (data.Storage, data.Log, data.Report);
         events.Wal = _wal;
         _snapshotTransfer = new SnapshotTransfer(_context, identity.Starts << 32, _replicaMap, _wal.SetWanted, IsAlive, DefersSnapshot);
-        _replicas = new ReplicaLifecycle(_context, _replicaMap, _storage, _wal, _snapshotTransfer, seams.Random);
+        _orphans = data.Orphans;
+        _replicas = new ReplicaLifecycle(_context, _replicaMap, _storage, _wal, _snapshotTransfer, _orphans, seams.Random);
         events.Replicas = _replicas;
         foreach (var (partition, writes) in data.Detached.Lists) _replicaMap.ShardOf(partition).Adopt(partition, writes);
         foreach (var (id, replica) in data.Replicas) _replicas.Resume(id, replica, data.Detached);
@@ -269,7 +271,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     /// <summary>Describes this node's replicas for a forced recovery.</summary>
-    public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _replicaMap, _storage) with
+    public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _replicaMap, _storage, _orphans) with
     {
         LivePeers = [.. _heartbeats.Peers.Where(peer => peer.Alive).Select(peer => peer.Id.Value)],
     };
@@ -324,7 +326,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     /// <summary>Closes a replica although its group has not removed it. Only simulations use this.</summary>
-    internal void CloseReplica(PartitionId partition) => _replicas.Close(partition);
+    internal void CloseReplica(PartitionId partition) => _replicas.Close(partition, keepsData: false);
 
     /// <summary>
     /// Whether every event loop has run within the given time. If one has not, only a restart helps. A hanging disk does not count, because a restart would not
@@ -427,6 +429,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         new WalBudget(_context, _wal).Register(_services);
         _health.Register(_services);
         _groupConfigs.Register(_services);
+        _replicas.Register(_services);
         _topologyGossip.Register(_services);
         new DowntimeJumps(_context, _seams.FileSystem, directory, (long)_replicaMap.NewestMs, _snapshotTransfer.Run)
             .Register(_services);

@@ -18,7 +18,8 @@ namespace KvStore.Core.Node;
 /// <param name="Detached">The writes in the WAL that may exist on no other node.</param>
 internal sealed record NodeData(
     StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report, RetainedWal? History,
-    IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached)
+    IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached,
+    OrphanStore Orphans)
 {
     /// <summary>Client writes are refused below this much free disk space. The WAL still grows without them, so several segments must fit.</summary>
     private const long ReservedSegments = 4;
@@ -30,6 +31,9 @@ internal sealed record NodeData(
     {
         var storage = OpenStorage(seams, options, directory, listener);
         if (topology.Version == Topology.FirstVersion && storage.Partitions.Count == 0) InitialReplicas.Create(storage, topology, owner.Node);
+        var orphans = new OrphanStore(
+            storage, seams.FileSystem, Path.Combine(directory, DataDirectoryInspection.StoreName), seams.Log);
+        orphans.Load();
         var replicas = storage.Partitions.Where(store => !OrphanedReplica.Is(store))
             .ToDictionary(store => store.Id, store => new ReplicaRecovery(store.Durable));
         var replay = new RecoveryReplay(replicas);
@@ -40,7 +44,7 @@ internal sealed record NodeData(
             partition => replicas.ContainsKey(partition) ? storage.Find(partition)!.Durable.Index : LogIndex.Zero);
         var (log, report) = recovery;
         var problem = log is null ? $"its WAL is corrupt: {report.Corruption}" : DescribeStaleStore(replicas, directory);
-        if (problem is null) return new NodeData(storage, log!, report, recovery.History, replicas, replay.Abandoned, replay.Detached);
+        if (problem is null) return new NodeData(storage, log!, report, recovery.History, replicas, replay.Abandoned, replay.Detached, orphans);
         log?.Dispose();
         storage.Dispose();
         throw new DurableStateLostException(problem) { IsCorruption = log is null };

@@ -95,6 +95,9 @@ public readonly record struct ReplicaId(ulong Value) : IComparable<ReplicaId>
     /// <summary>The replica that is added by the log entry at this index.</summary>
     public static ReplicaId AddedAt(LogIndex index) => new(index.Value + InitialMembers);
 
+    /// <summary>The entry that has added this replica, or 0 for an initial one.</summary>
+    internal LogIndex AddedIndex => new(Math.Max(Value, InitialMembers) - InitialMembers);
+
     public int CompareTo(ReplicaId other) => Value.CompareTo(other.Value);
 
     public override string ToString() => $"r{Value}";

@@ -49,6 +49,9 @@ public sealed class RaftOptions
     /// <summary>An empty follower gets a snapshot if the committed entries are larger than this. Their effect is smaller than they are.</summary>
     public int MaxReplayBytes { get; init; } = int.MaxValue;
 
+    /// <summary>The same for a new replica that begins with stale data, and the entries from before it was added.</summary>
+    internal Func<long> MaxStaleReplayBytes { get; init; } = () => long.MaxValue;
+
     public int MaxAppendEntries { get; init; } = 1024;
 
     /// <summary>The size of entries that are appended but not committed. Beyond it, proposals are refused. One entry is always permitted.</summary>

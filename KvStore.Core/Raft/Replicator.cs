@@ -210,19 +210,26 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
 
     private bool CanServe(FollowerProgress follower, LogIndex commit)
     {
-        var isEmpty = follower.Next.Previous == LogIndex.Zero;
-        if (follower.Next > log.SnapshotIndex && !(isEmpty && IsLong(commit))) return true;
+        if (follower.Next > log.SnapshotIndex && !IsLong(follower, commit)) return true;
         follower.AwaitSnapshot();
         NeedSnapshot.Add(follower.Replica);
         return false;
     }
 
-    /// <summary>Whether an empty follower would get more from the log, of which nothing is gone, than it should.</summary>
-    private bool IsLong(LogIndex commit)
+    /// <summary>Whether a new replica would get more from the log than it should.</summary>
+    private bool IsLong(FollowerProgress follower, LogIndex commit)
+    {
+        if (follower.Next.Previous == LogIndex.Zero) return Exceeds(follower.Next, commit, options.MaxReplayBytes);
+        if (follower.Match != LogIndex.Zero) return false;
+        var added = LogIndex.Min(follower.Replica.AddedIndex, commit);
+        return follower.Next <= added && Exceeds(follower.Next, added, options.MaxStaleReplayBytes());
+    }
+
+    private bool Exceeds(LogIndex from, LogIndex through, long maxBytes)
     {
         long bytes = 0;
-        for (var index = log.FirstIndex; index <= commit && bytes <= options.MaxReplayBytes; index = index.Next) bytes += log.SizeAt(index);
-        return bytes > options.MaxReplayBytes;
+        for (var index = from; index <= through && bytes <= maxBytes; index = index.Next) bytes += log.SizeAt(index);
+        return bytes > maxBytes;
     }
 
     private void SendAppend(FollowerProgress follower, int count, Term term, LogIndex commit)

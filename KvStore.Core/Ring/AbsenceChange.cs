@@ -36,7 +36,8 @@ internal static class AbsenceChange
                 .Select(member => dead.Contains(member) ? member with { Absence = member.Absence.Begun(view.NowMs) } : member),
         ];
         var wanted = Placed(topology, members, view.Held(topology));
-        if (names.Count > 0) RequireSpace(topology, wanted, view);
+        if (names.Count > 0 && SpaceCheck.Shortages(topology, wanted, view).FirstOrDefault().Reason is { } reason)
+            throw new ChangeRefusedException(reason, KvError.DiskFull);
         return BeginEach(topology, OperationKind.Retire, dead, members, wanted, view);
     }
 
@@ -44,20 +45,25 @@ internal static class AbsenceChange
     {
         var back = Chosen(topology, names).Where(member => member is { Absence.IsAbsent: true, IsLeaving: false } && view.IsUp(member.Id)).ToList();
         if (back.Count == 0) return new ChangeResult(topology, Operation: null);
-        ImmutableArray<ClusterMember> members =
-            [.. topology.Members.Select(member => back.Contains(member) ? member with { Absence = member.Absence.Ended(view.NowMs) } : member)];
-        var wanted = Placed(topology, members, view.Held(topology), reunites: true);
-        RequireSpace(topology, wanted, view);
-        return BeginEach(topology, OperationKind.Rebalance, back, members, wanted, view);
+        string? refusal = null;
+        while (back.Count > 0)
+        {
+            ImmutableArray<ClusterMember> members =
+                [.. topology.Members.Select(member => back.Contains(member) ? member with { Absence = member.Absence.Ended(view.NowMs) } : member)];
+            var wanted = Placed(topology, members, view.Held(topology), reunites: true);
+            if (SpaceCheck.Shortages(topology, wanted, view, isReturn: true).ToList() is not [var first, ..] shortages)
+                return BeginEach(topology, OperationKind.Rebalance, back, members, wanted, view);
+
+            // The others return without a node that lacks space, if their larger shares fit.
+            refusal ??= first.Reason;
+            if (back.RemoveAll(member => shortages.Exists(shortage => shortage.Node == member.Id)) == 0) break;
+        }
+
+        throw new ChangeRefusedException(refusal!, KvError.DiskFull);
     }
 
     private static IEnumerable<ClusterMember> Chosen(Topology topology, IReadOnlyList<string> names) =>
         topology.Members.Where(member => names.Count == 0 || names.Contains(member.Name));
-
-    private static void RequireSpace(Topology topology, Placement wanted, ClusterView view)
-    {
-        if (ChangeWarnings.LacksSpace(topology, wanted, view).FirstOrDefault() is { } reason) throw new ChangeRefusedException(reason, KvError.DiskFull);
-    }
 
     /// <summary>Each member gets an operation of its own, and all share one placement.</summary>
     private static ChangeResult BeginEach(

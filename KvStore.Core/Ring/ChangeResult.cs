@@ -23,7 +23,7 @@ public readonly record struct ChangeResult(Topology Topology, ClusterOperation? 
     {
         var begun = Operation;
         var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
-        List<long> received = Replicas == 0 ? [] : [.. ChangeWarnings.BytesReceived(before, Topology.Wanted, view).Select(node => node.Value)];
+        List<long> received = Replicas == 0 ? [] : [.. SpaceCheck.BytesReceived(before, Topology.Wanted, view).Select(node => node.Value)];
         var isPlaced = begun is not null && Topology != before;
         return new ChangeReply
         {

@@ -6,15 +6,14 @@ namespace KvStore.Core.Ring;
 /// <summary>Finds what would delay a change of the placement, or make it less safe than the operator expects.</summary>
 internal static class ChangeWarnings
 {
-    /// <summary>A node should have this many times the space that it receives: for compaction, and for the data to grow.</summary>
-    private const int SpaceFactor = 2;
-
     /// <summary>Returns whole sentences.</summary>
     public static IEnumerable<string> Of(Topology before, Topology after, ClusterView view)
     {
         var dead = after.Wanted.Moved(view.Held(before)).Select(move => move.Node).Where(node => !view.IsUp(node)).Order().ToList();
         if (dead.Count > 0) yield return DeadReceivers([.. dead.Distinct().Select(after.NameOf)], dead.Count, after);
-        foreach (var reason in LacksSpace(before, after.Wanted, view)) yield return $"{reason}. Moves wait when a disk is nearly full.";
+        foreach (var (_, reason) in SpaceCheck.Shortages(before, after.Wanted, view))
+            yield return $"{reason}. Moves wait when a disk is nearly full.";
+        foreach (var change in ZoneNames.Changes(ZonesOf(before), ZonesOf(after))) yield return change;
         if (after.Members.Any(member => !member.IsLeaving && member.Zone.Length > 0) && WithoutZone(after.Members) is { } unlabelled)
             yield return $"Replicas are not spread over zones, because {unlabelled}. "
                 + "Set node.zone before a node joins. For members: 'sudo kvctl cluster rebalance --zone NODE=ZONE'.";
@@ -27,16 +26,8 @@ internal static class ChangeWarnings
         return names.Count == 0 ? null : $"{Spoken.And(names)} {(names.Count == 1 ? "has" : "have")} no zone";
     }
 
-    /// <summary>Describes each node whose disk is too small for what it would receive, as a sentence without the full stop.</summary>
-    public static IEnumerable<string> LacksSpace(Topology before, Placement wanted, ClusterView view) =>
-        from received in BytesReceived(before, wanted, view)
-        let spare = view.SpareBytes.GetValueOrDefault(received.Key, long.MaxValue)
-        where received.Value > 0 && received.Value * SpaceFactor > spare
-        select $"{before.NameOf(received.Key)} would receive {Spoken.Bytes((ulong)received.Value)}, "
-            + $"and has only {Spoken.Bytes((ulong)Math.Max(0, spare))} of disk space to spare";
-
-    public static IEnumerable<KeyValuePair<NodeId, long>> BytesReceived(Topology before, Placement wanted, ClusterView view) =>
-        wanted.Moved(view.Held(before)).AggregateBy(move => move.Node, 0L, (sum, move) => sum + view.BytesOf(move.Partition));
+    private static IEnumerable<string> ZonesOf(Topology topology) =>
+        topology.Members.Where(member => !member.IsLeaving).Select(member => member.Zone);
 
     private static string DeadReceivers(List<string> names, int replicas, Topology topology)
     {

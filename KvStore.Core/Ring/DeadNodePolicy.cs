@@ -37,14 +37,16 @@ public static class DeadNodePolicy
         if (Returning(topology, view, timeoutMs) is { Count: > 0 } returning) return new ChangeRequest.Return(returning);
         if (timeoutMs == 0) return null;
         var dead = Dead(topology, away);
-        var due = dead.Where(member => WaitForRepairMs(topology, member, view, away, timeoutMs) == 0).Select(member => member.Name).ToList();
+        var due = dead.Where(member => WaitForRepairMs(topology, member, view, away, timeoutMs) == 0)
+            .Where(member => !RepairEndsZone(topology, member)).Select(member => member.Name).ToList();
         if (due.Count > 0 && HasReceivers(topology, view) && SuspectedSplit(topology, dead) is null)
             return KeepsMembers(topology) ? new ChangeRequest.Repair(due) : new ChangeRequest.Retire(due[0]);
 
         // The cluster keeps tombstones no longer, so it cannot wait for the member's fast writes either.
         var observedMs = Math.Max(timeoutMs, Math.Min(view.TombstoneMs, ObservedBeforeRemovalMs));
         var expired = topology.Members.FirstOrDefault(member => member is { Absence.IsAbsent: true, IsLeaving: false }
-            && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= observedMs);
+            && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= observedMs
+            && !HasLastCopiesOfZone(topology, member));
         return expired is null ? null : new ChangeRequest.Retire(expired.Name);
     }
 
@@ -61,9 +63,10 @@ public static class DeadNodePolicy
             {
                 var when = After(WaitForRepairMs(topology, member, view, away, timeoutMs));
                 var next = KeepsMembers(topology) ? $"Other nodes take its replicas {when}" : $"Other nodes take its replicas {when}, and it is removed";
-                yield return new RepairNote(member.Id.Value, obstacle is null
+                var reason = obstacle ?? (RepairEndsZone(topology, member) ? "it would remove the last node of a zone" : null);
+                yield return new RepairNote(member.Id.Value, reason is null
                     ? $"{next}. To begin at once: {command}."
-                    : $"No automatic repair begins, because {obstacle}. To move the replicas to the nodes that are up: {manual}.");
+                    : $"No automatic repair begins, because {reason}. To move the replicas to the nodes that are up: {manual}.");
             }
         }
 
@@ -83,6 +86,29 @@ public static class DeadNodePolicy
 
     /// <summary>Whether the topology can record an absence. Otherwise a repair removes the member.</summary>
     internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.Sites;
+
+    /// <summary>Whether too few nodes are up, a network partition is suspected, or the topology has no quorum.</summary>
+    internal static bool IsOutage(Topology topology, IReadOnlyCollection<NodeId> down)
+    {
+        var takers = topology.Members.Where(member => member.TakesReplicas).ToLookup(member => down.Contains(member.Id));
+        return takers[false].Count() < Topology.MinMembers || SuspectedSplit(topology, [.. takers[true]]) is not null
+            || topology.ReplicasOf(new PartitionId(0)).ToArray().Count(down.Contains) > 1;
+    }
+
+    private static bool RepairEndsZone(Topology topology, ClusterMember member) =>
+        !KeepsMembers(topology) && HasLastCopiesOfZone(topology, member);
+
+    /// <summary>
+    /// Whether no other node of its zone takes replicas, and fewer than three other zones do. Only an operator removes such
+    /// a member, because a forced recovery cannot use the data of a removed node.
+    /// </summary>
+    private static bool HasLastCopiesOfZone(Topology topology, ClusterMember member)
+    {
+        var zones = topology.Members.Where(other => other.TakesReplicas && other != member)
+            .Select(other => other.Zone).ToHashSet();
+        return ZoneRules.Count(topology.Members) && !zones.Contains(member.Zone)
+            && zones.Count < Topology.ReplicasPerPartition;
+    }
 
     /// <summary>The members that are down, and whose replicas no change moves to others yet.</summary>
     private static List<ClusterMember> Dead(Topology topology, IReadOnlyDictionary<NodeId, ulong> away) =>
@@ -127,7 +153,7 @@ public static class DeadNodePolicy
 
     /// <summary>
     /// The result is negative if the wait is over. A member that flaps waits longer, unless no third node is up without it.
-    /// A zone hardly waits, because its nodes drop their stale replicas, and the other zones then have the only copies.
+    /// A zone hardly waits, because only the other zones have current replicas.
     /// </summary>
     private static long WaitForReturnMs(Topology topology, ClusterMember member, ClusterView view, ulong timeoutMs)
     {

@@ -268,6 +268,10 @@ public sealed class Topology
     public string NameOf(NodeId node) =>
         Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {FormerNameOf(node.Value)}" : $"new node {node.Value}");
 
+    /// <summary>Whether a member is absent and its repair has ended, so that it votes nowhere.</summary>
+    internal bool IsReleased(NodeId node) => Find(node) is { Absence.IsAbsent: true }
+        && !Operations.Any(operation => operation.IsOpen && operation.IsAbout(node.Value));
+
     /// <summary>A node that left nothing behind is no former member, but the operation that removed it still has its name.</summary>
     private string FormerNameOf(ushort node) =>
         Former.FirstOrDefault(former => former.Node == node)?.Name ?? Operations.LastOrDefault(operation => operation.Node == node)?.Name ?? $"{node}";

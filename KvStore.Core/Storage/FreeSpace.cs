@@ -57,6 +57,9 @@ internal sealed class FreeSpace : IWorkItem, IDisposable
 
     private long WantedBytes => Math.Max(_reserve + (_reserve / 4), _awaitedBytes());
 
+    /// <summary>Counts new files as taken until the next check.</summary>
+    public void OnTaken(long bytes) => Volatile.Write(ref _freeBytes, Math.Max(0, Bytes - bytes));
+
     /// <summary>The free space now.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public long Ask()

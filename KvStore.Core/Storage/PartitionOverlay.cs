@@ -121,6 +121,13 @@ internal sealed class PartitionOverlay(PartitionStore store, Lock gate)
         _nextDetached = null;
     }
 
+    /// <summary>Hides all that is not applied, because the log of these writes has ended.</summary>
+    public void Clear()
+    {
+        HideDetached();
+        lock (gate) store.ReplaceView(WithOverlays([]));
+    }
+
     /// <summary>
     /// A new overlay begins when the current one is large, and not smaller than all older ones together. So their number grows only logarithmically.
     /// </summary>

@@ -29,10 +29,10 @@ internal static class SmallFile
     }
 
     /// <summary>Of a file that is too large to be ours, only the beginning is read. Its checksum then fails, as with any other corruption.</summary>
-    public static byte[] Read(IFileSystem fileSystem, string path)
+    public static byte[] Read(IFileSystem fileSystem, string path, int maxBytes = MaxBytes)
     {
         using var file = fileSystem.Open(path, FileOpenMode.Read);
-        var bytes = new byte[Math.Min(file.Length, MaxBytes)];
+        var bytes = new byte[Math.Min(file.Length, maxBytes)];
         file.Read(0, bytes);
         return bytes;
     }

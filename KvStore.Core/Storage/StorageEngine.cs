@@ -188,7 +188,11 @@ public sealed class StorageEngine : IDisposable
     public void Restart(PartitionStore store, AppliedState state, ReadOnlySpan<byte> configuration, ReplicaId replica)
     {
         Invariant.Check(store.Applied == store.Durable && state.Index >= store.Applied.Index);
-        var record = new PartitionRecord(store.Id, store.Generation, state, store.GcHorizon, configuration.ToArray());
+        var record = new PartitionRecord(store.Id, store.Generation, state, store.GcHorizon, configuration.ToArray())
+        {
+            // Only a forced recovery changes the state, and it declares this data to be right.
+            IsDifferent = state == store.Applied && IsDifferent(store.Id),
+        };
         var edit = new VersionEdit { Partitions = { record } };
         if (!replica.IsNone) edit.Replicas.Add((store.Id, replica));
         lock (_tree.Lock) Commit(edit, version => store.Install(record, version));
@@ -314,6 +318,15 @@ public sealed class StorageEngine : IDisposable
         WakeCompactions();
     }
 
+    /// <summary>
+    /// Rewrites the tables that have any data of dropped or replaced partitions. Does not wait. Any thread.
+    /// </summary>
+    internal void ReclaimDeadData()
+    {
+        _tree.ReclaimsDeadData = true;
+        WakeCompactions();
+    }
+
     internal Generation NewGeneration() => _tree.NewGeneration();
 
     /// <summary>Gives every partition a View with the new tables. Call this under the tree's lock.</summary>
@@ -356,6 +369,8 @@ public sealed class StorageEngine : IDisposable
             _listener.OnFlushed(record.Id, record.Applied);
         }
 
+        // The next snapshot may be offered before the next check of the free space.
+        _space.OnTaken(tables.Sum(table => table.Bytes));
         OnTablesChanged();
     }
 

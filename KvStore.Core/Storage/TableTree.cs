@@ -64,6 +64,9 @@ internal sealed class TableTree : IDisposable
     /// <summary>During a full compaction, the tables with lower file numbers are still to be rewritten. Otherwise 0. Any thread.</summary>
     public ulong RewriteBelow { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>See <see cref="StorageEngine.ReclaimDeadData"/>.</summary>
+    public bool ReclaimsDeadData { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Under the lock.</summary>
     public IReadOnlyDictionary<PartitionId, PartitionRecord> Partitions => _state.Partitions;
 

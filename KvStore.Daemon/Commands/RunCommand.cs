@@ -93,6 +93,7 @@ internal static class RunCommand
         ScrubRate = config.ScrubRate,
         SlowRequestMs = config.SlowRequestMs,
         EtcdListen = $"{config.Etcd}",
+        Zone = config.Zone,
     };
 }
 

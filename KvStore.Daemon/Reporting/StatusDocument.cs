@@ -172,6 +172,8 @@ internal static class StatusDocument
         foreach (var remark in MemberRemarks.Of(cluster)) yield return remark;
         if (Spread.UnlabelledOf(cluster.Topology) is { } lack) yield return (0, $"{lack.What}. {lack.Advice}");
         if (Spread.FaultOf(cluster.Topology) is { } fault) yield return (0, $"{fault.What}. {fault.Advice}");
+        foreach (var twin in ZoneNames.TwinsOf(cluster.Topology)) yield return (0, $"{twin.What}. {twin.Advice}");
+        foreach (var ignored in ZoneNames.IgnoredSettings(cluster)) yield return (0, ignored);
         foreach (var host in SharedHosts.Of(cluster.Topology)) yield return (0, $"{host}. {SharedHosts.Risk}");
     }
 

@@ -61,7 +61,9 @@ public sealed class ClusterHealth
             new Standing(
                 isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), mayLeave,
                 IsReleased(answer.Member),
-                notes.FirstOrDefault(note => note.Node == answer.Member.Node).Text ?? "")))];
+                notes.FirstOrDefault(note => note.Node == answer.Member.Node).Text ?? "",
+                notes.Any(note => note.Node == answer.Member.Node && note.IsRefused))))];
+        ZoneGaps = ZoneGap.Of(this);
         Mentioned =
         [
             .. Members.Where(member => member.State != HealthState.Up && member.IsWell == Members.All(other => other.IsWell))
@@ -140,6 +142,8 @@ public sealed class ClusterHealth
 
     /// <summary>Whether a node of another cluster answers at a member's address. Clients may then write to either.</summary>
     internal bool HasTwoClusters => Members.Any(member => member.IsForeign);
+
+    internal IReadOnlyList<ZoneGap> ZoneGaps { get; }
 
     /// <summary>What further failures would do. It is computed at the first call.</summary>
     internal Survival Survival => field ??= Survival.Of(this);
@@ -220,7 +224,7 @@ public sealed class ClusterHealth
 
     public HealthLevel Level =>
         WithoutPrimary + _undecided.Count + _refusingForSpace > 0 || HasTwoClusters ? HealthLevel.Critical
-        : IsSound && RolledBack.Count == 0 ? HealthLevel.Healthy
+        : IsSound && RolledBack.Count + ZoneGaps.Count == 0 && !Members.Any(member => member.IsReturnRefused) ? HealthLevel.Healthy
         : HealthLevel.Degraded;
 
     /// <summary>healthy, degraded or critical.</summary>
@@ -232,7 +236,7 @@ public sealed class ClusterHealth
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
         ? $"most nodes have no data or a different cluster key than {alone}, so {alone} cannot report their health"
-        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Expiring()}{Moving()}{NearLimit()}";
+        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Gaps()}{Expiring()}{Moving()}{NearLimit()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell) && !MayLackReplicas;
@@ -285,6 +289,8 @@ public sealed class ClusterHealth
     }
 
     private string Rollback() => RolledBack.Count == 0 ? "" : $"{OldCopy.Rollback(RolledBack)}; ";
+
+    private string Gaps() => string.Concat(ZoneGaps.Select(gap => $"; {gap.Clause(Topology.PartitionCount)}"));
 
     private string Expiring() => _expiryDelay.Length == 0 ? "" : $"; records expire up to {_expiryDelay} late";
 

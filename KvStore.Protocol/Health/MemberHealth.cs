@@ -90,6 +90,9 @@ public sealed class MemberHealth
     /// <inheritdoc cref="Standing.IsReleased"/>
     internal bool IsReleased => _standing.IsReleased;
 
+    /// <summary>Whether it stays absent until an operator acts.</summary>
+    internal bool IsReturnRefused => Member.IsAbsent && _standing.IsRefused;
+
     /// <summary>What happens next to its replicas, as sentences. Empty if nothing is known to happen.</summary>
     internal string RepairNote => !_isAdviceDropped && (IsMissing || Member.IsAbsent) ? _standing.RepairNote : "";
 
@@ -174,7 +177,7 @@ public sealed class MemberHealth
         foreach (var finding in FindInReplicas(seen)) yield return finding;
         foreach (var finding in FindInCondition(condition)) yield return finding;
         foreach (var finding in FindInStatus(isHeard)) yield return finding;
-        if (Member is { IsAbsent: true, State: not MemberState.Leaving }) yield return Standing.Returning;
+        if (Member is { IsAbsent: true, State: not MemberState.Leaving }) yield return _standing.Returning;
         if (_standing.Awaited > 0 && mayLead)
             yield return Await(_standing.Awaited, seen.Max(view => (uint?)view.SlownessMs) ?? 0);
     }

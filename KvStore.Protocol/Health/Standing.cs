@@ -7,12 +7,15 @@ namespace KvStore.Protocol.Health;
 /// <param name="MayLeave">Whether its leave would finish: enough others can take its data, and all are up.</param>
 /// <param name="IsReleased">Whether it is absent, and its repair has finished.</param>
 /// <param name="RepairNote">See <see cref="StatusReply.RepairNotes"/>. Empty if there is none.</param>
-internal readonly record struct Standing(int Awaited, bool MayLeave, bool IsReleased, string RepairNote)
+/// <param name="IsRefused">Whether its repair or its return is refused for a lack of space.</param>
+internal readonly record struct Standing(int Awaited, bool MayLeave, bool IsReleased, string RepairNote, bool IsRefused)
 {
     private const string WhenLost = "If it is lost for good:";
 
     /// <summary>The finding for an absent member that is up.</summary>
-    public static Finding Returning { get; } = new(HealthState.Balancing, "is waiting to take its share back");
+    public Finding Returning => new(
+        HealthState.Balancing,
+        IsRefused ? "is waiting for disk space to take its share back" : "is waiting to take its share back");
 
     /// <summary>The finding for a member that is down.</summary>
     /// <param name="name">Stands for the member in commands.</param>

@@ -2,15 +2,17 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>When a member's replicas are repaired or come back, or why they are not: u16 node, string text.</summary>
+/// <summary>When a member's replicas are repaired or come back, or why they are not: u16 node, string text, u8 refused.</summary>
 /// <param name="Text">Whole sentences. Members that wait for the same reason have the same text.</param>
-internal readonly record struct RepairNote(ushort Node, string Text)
+/// <param name="IsRefused">Whether the change is due, but a node lacks the space for it.</param>
+internal readonly record struct RepairNote(ushort Node, string Text, bool IsRefused = false)
 {
     public static void Encode(ref WireWriter writer, RepairNote note)
     {
         writer.UInt16(note.Node);
         writer.String(note.Text);
+        writer.Bool(note.IsRefused);
     }
 
-    public static RepairNote Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString());
+    public static RepairNote Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString(), reader.ReadBool());
 }

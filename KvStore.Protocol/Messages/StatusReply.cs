@@ -59,7 +59,7 @@ public enum NodeState : byte
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
 /// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
-/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>
+/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>, string its setting node.zone
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -191,6 +191,9 @@ public sealed partial record StatusReply
     /// <summary>What happens next to members that are down or absent. Only the primary of partition 0 decides that.</summary>
     internal IReadOnlyList<RepairNote> RepairNotes { get; init; } = [];
 
+    /// <summary>Its setting node.zone, which may differ from <see cref="Zone"/>.</summary>
+    internal string ConfiguredZone { get; init; } = "";
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -249,6 +252,7 @@ public sealed partial record StatusReply
         writer.List(Sizes, PartitionSize.Encode);
         writer.List(RepairNotes, RepairNote.Encode);
         CopyReport.Encode(ref writer, Backup.Copy);
+        writer.String(ConfiguredZone);
         writer.Complete();
     }
 
@@ -307,6 +311,10 @@ public sealed partial record StatusReply
             Sizes = reader.ReadList(PartitionSize.Decode, Limits.MaxPartitions),
             RepairNotes = reader.ReadList(RepairNote.Decode, Limits.MaxNodes),
         };
-        return status with { Backup = status.Backup with { Copy = CopyReport.Decode(ref reader) } };
+        return status with
+        {
+            Backup = status.Backup with { Copy = CopyReport.Decode(ref reader) },
+            ConfiguredZone = reader.ReadString(),
+        };
     }
 }

@@ -196,8 +196,57 @@ internal sealed class AbsenceTests
         cluster.Stop("n1");
         var refusal = Should.Throw<ChangeRefusedException>(() => cluster.Pass(Timeout));
         refusal.Code.ShouldBe(KvError.DiskFull);
-        refusal.Message.ShouldBe($"n3 would receive {128 - cluster.ReplicasOn("n3")}.0 MiB, and has only 40.0 MiB of disk space to spare");
+        var received = 128 - cluster.ReplicasOn("n3");
+        refusal.Message.ShouldBe(
+            $"n3 would receive {received}.0 MiB, and has only 40.0 MiB of disk space to spare, but should have {2 * received}.0 MiB");
         cluster.Apply(new ChangeRequest.Repair([])).Warnings.ShouldHaveSingleItem().ShouldStartWith(refusal.Message);
+    }
+
+    [TestCase(128, 0, true)]
+    [TestCase(8, 120, true)]
+    [TestCase(8, 119, false)]
+    public void A_node_returns_if_its_share_fits_in_the_place_of_its_stale_replicas(int spare, int stale, bool fits)
+    {
+        var cluster = SettledCluster.Of("aaab");
+        cluster.Stop("n4");
+        cluster.Pass(Timeout);
+        cluster.Adjust = view => view with
+        {
+            ReplicaBytes = 1 << 20,
+            SpareBytes = new Dictionary<NodeId, long> { [new NodeId(4)] = spare << 20 },
+            DataBytes = new Dictionary<NodeId, long> { [new NodeId(4)] = stale << 20 },
+        };
+        cluster.Start("n4");
+        if (fits) cluster.Pass(Timeout);
+        else Should.Throw<ChangeRefusedException>(() => cluster.Pass(Timeout)).Code.ShouldBe(KvError.DiskFull);
+        cluster.Absent.ShouldBe(fits ? "" : "n4");
+    }
+
+    [Test]
+    public void A_node_without_space_does_not_block_the_return_of_another([Values("-----", "aaabb")] string zones)
+    {
+        var cluster = SettledCluster.Of(zones);
+        cluster.Stop("n4", "n5");
+        cluster.Apply(new ChangeRequest.Repair([]));
+        cluster.Adjust = view =>
+            view with { ReplicaBytes = 1 << 20, SpareBytes = new Dictionary<NodeId, long> { [new NodeId(4)] = 0 } };
+        cluster.Start("n4", "n5");
+        Should.Throw<ChangeRefusedException>(() => cluster.Pass(Timeout)).Message.ShouldStartWith("n4 would receive");
+        cluster.Absent.ShouldBe("n4");
+    }
+
+    [TestCase("aaab", 4, true)]
+    [TestCase("aabc", 4, true)]
+    [TestCase("aaab", 3, true)]
+    [TestCase("aabb", 4, false)]
+    [TestCase("abcd", 4, false)]
+    public void Only_an_operator_removes_the_last_node_of_a_zone_that_is_needed(string zones, byte level, bool stays)
+    {
+        var cluster = SettledCluster.Of(zones, level: FeatureLevel.Of(level));
+        cluster.Stop("n4");
+        cluster.Pass(Timeout);
+        cluster.Pass(cluster.View.TombstoneMs);
+        cluster.Topology.Members.Length.ShouldBe(stays ? 4 : 3);
     }
 
     [Test]

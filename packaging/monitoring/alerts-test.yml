@@ -302,3 +302,41 @@ tests:
             exp_annotations:
               summary: kvd has no restore point
               action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+
+  - name: a forgotten pause keeps the only node of a zone from returning
+    interval: 1m
+    input_series:
+      - series: kvd_zone_missing_replicas{job="kvd", instance="a"}
+        values: 16x130
+      - series: kvd_absent_nodes{job="kvd", instance="a"}
+        values: 1x130
+      - series: kvd_moves_paused{job="kvd", instance="a"}
+        values: 1x130
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvdZoneLacksReplicas
+      - eval_time: 20m
+        alertname: KvdZoneLacksReplicas
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: A zone of kvd lacks 16 replicas
+              action: "The loss of another zone may now lose writes. 'sudo kvctl cluster status' says why the zone's nodes do not return."
+      - eval_time: 70m
+        alertname: KvdNodeAbsent
+      - eval_time: 95m
+        alertname: KvdNodeAbsent
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: A member of kvd has not taken its share back
+              action: "'sudo kvctl cluster status' says why. Start the node, free some disk space there, or remove it."
+      - eval_time: 100m
+        alertname: KvdMovesPaused
+      - eval_time: 125m
+        alertname: KvdMovesPaused
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: kvd does not re-replicate the data of dead nodes
+              action: "When the maintenance has ended, run 'sudo kvctl op resume'."

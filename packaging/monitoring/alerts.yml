@@ -41,6 +41,34 @@ groups:
           summary: "{{ $labels.instance }} does not answer, or takes no part in {{ $labels.job }}"
           action: "Check 'systemctl status kvd' on its host, and start it if it is stopped. If it is running, 'journalctl -u kvd' says why it does not take part."
 
+      - alert: KvdZoneLacksReplicas
+        expr: max by (job) (kvd_zone_missing_replicas) > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A zone of {{ $labels.job }} lacks {{ $value }} replicas"
+          action: "The loss of another zone may now lose writes. 'sudo kvctl cluster status' says why the zone's nodes do not return."
+
+      # A node that flaps waits for about an hour at most.
+      - alert: KvdNodeAbsent
+        expr: max by (job) (kvd_absent_nodes) > 0
+        for: 90m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A member of {{ $labels.job }} has not taken its share back"
+          action: "'sudo kvctl cluster status' says why. Start the node, free some disk space there, or remove it."
+
+      - alert: KvdMovesPaused
+        expr: max by (job) (kvd_moves_paused) > 0
+        for: 2h
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.job }} does not re-replicate the data of dead nodes"
+          action: "When the maintenance has ended, run 'sudo kvctl op resume'."
+
       # Invalid requests are refused too, so a small share of failures is normal.
       - alert: KvdRequestsFail
         expr: |

@@ -19,7 +19,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     private const ulong EntriesPerTerm = 1UL << 20;
 
     private readonly StorageEngine _storage;
-    private readonly Dictionary<PartitionId, (ReplicaRecovery Recovery, RaftLog Log)> _replicas;
+    private readonly Dictionary<PartitionId, StoredLog> _replicas;
 
     /// <summary>Opens the store. If there is none, an empty one is created.</summary>
     /// <exception cref="CorruptionException">The store is corrupt.</exception>
@@ -30,9 +30,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
             options.Storage with { MemTableBytes = options.MemTableBytes, BlockCacheBytes = options.BlockCacheBytes }, scheduler, clock, this);
         try
         {
-            var recoveries = _storage.Partitions.ToDictionary(store => store.Id, store => new ReplicaRecovery(store.Durable));
-            WalInspection.Replay(files, Path.Combine(directory, DataDirectoryInspection.LogName), new RecoveryReplay(recoveries));
-            _replicas = recoveries.ToDictionary(recovery => recovery.Key, recovery => (recovery.Value, recovery.Value.Entries()));
+            _replicas = LogsOf(files, directory, _storage.Partitions.ToDictionary(store => store.Id, store => store.Durable));
         }
         catch
         {
@@ -53,9 +51,9 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     {
         if (!Exist(files, directory)) return [];
         var applied = StorageInspection.AppliedStates(files, Path.Combine(directory, DataDirectoryInspection.StoreName));
-        var recoveries = applied.ToDictionary(each => each.Key, each => new ReplicaRecovery(each.Value));
-        WalInspection.Replay(files, Path.Combine(directory, DataDirectoryInspection.LogName), new RecoveryReplay(recoveries));
-        return [.. recoveries.Select(each => LookAt(each.Key, each.Value))];
+        var logs = LogsOf(files, directory, applied);
+        foreach (var log in logs.Values) log.Recovery.Log.Dispose();
+        return [.. logs.Select(log => SurvivingReplica.Of(log.Key, log.Value.End))];
     }
 
     /// <summary>
@@ -100,7 +98,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     public void Dispose()
     {
         _storage.Dispose();
-        foreach (var (recovery, _) in _replicas.Values) recovery.Log.Dispose();
+        foreach (var replica in _replicas.Values) replica.Recovery.Log.Dispose();
     }
 
     void IStorageListener.OnFlushed(PartitionId p, AppliedState durable)
@@ -120,13 +118,23 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     {
     }
 
-    private static SurvivingReplica LookAt(PartitionId id, ReplicaRecovery recovery)
+    /// <summary>Returns each partition's log from the WAL, or its <see cref="LogTail"/> if that is more up to date.</summary>
+    private static Dictionary<PartitionId, StoredLog> LogsOf(
+        IFileSystem files, string directory, IReadOnlyDictionary<PartitionId, AppliedState> applied)
     {
-        using (recovery.Log)
+        var recoveries = applied.ToDictionary(each => each.Key, each => new ReplicaRecovery(each.Value));
+        WalInspection.Replay(files, Path.Combine(directory, DataDirectoryInspection.LogName), new RecoveryReplay(recoveries));
+        var logs = recoveries.ToDictionary(each => each.Key, each => new StoredLog(each.Value));
+        var store = Path.Combine(directory, DataDirectoryInspection.StoreName);
+        foreach (var partition in LogTail.PartitionsIn(files, store).Where(applied.ContainsKey))
         {
-            var log = recovery.Entries();
-            return new SurvivingReplica(id, log.LastTerm, log.LastIndex, (ulong)HybridTime.MsOf(recovery.LastTicks));
+            if (LogTail.Read(files, store, partition) is not { } tail) continue;
+            var other = new StoredLog(tail.Replay(applied[partition]));
+            if (other.End.IsAfter(logs[partition].End)) (logs[partition], other) = (other, logs[partition]);
+            other.Recovery.Log.Dispose();
         }
+
+        return logs;
     }
 
     /// <summary>
@@ -173,5 +181,12 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
             records.IsRead = true;
             PartitionStateMachine.TryApply(store, log.TermAt(index), index, payload, isAwaited: false, records, around: null, out _);
         }
+    }
+
+    private sealed record StoredLog(ReplicaRecovery Recovery)
+    {
+        public RaftLog Log { get; } = Recovery.Entries();
+
+        public LogEnd End => new(Log.LastTerm, Log.LastIndex, Recovery.LastTicks);
     }
 }

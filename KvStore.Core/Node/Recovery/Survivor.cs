@@ -1,5 +1,6 @@
 using System.Buffers;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -30,17 +31,18 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
     public IReadOnlyList<ushort> LivePeers { get; init; } = [];
 
     /// <summary>Returns the report of a running node.</summary>
-    internal static Survivor Of(ulong incarnation, Topology topology, ReplicaMap replicaMap, StorageEngine storage)
+    internal static Survivor Of(
+        ulong incarnation, Topology topology, ReplicaMap replicaMap, StorageEngine storage, OrphanStore orphans)
     {
-        var replicas = replicaMap.All;
-        var orphans = storage.Partitions.Where(store => !Array.Exists(replicas, held => held.Id == store.Id) && OrphanedReplica.Is(store))
-            .Select(store => (store.Id, store.Durable));
-        return new Survivor(incarnation, topology, IsQuarantined: false,
-        [
-            .. replicas.Select(Of),
-            .. orphans.Select(orphan => new SurvivingReplica(
-                orphan.Id, orphan.Durable.Term, orphan.Durable.Index, (ulong)HybridTime.MsOf(orphan.Durable.LogTime))),
-        ]);
+        var replicas = new List<SurvivingReplica>();
+        foreach (var store in storage.Partitions)
+        {
+            var (held, kept) = (replicaMap.Find(store.Id), orphans.EndOf(store));
+            if (held is not null) replicas.Add(Of(held, kept ?? default));
+            else if (kept is { } end) replicas.Add(SurvivingReplica.Of(store.Id, end));
+        }
+
+        return new Survivor(incarnation, topology, IsQuarantined: false, replicas);
     }
 
     public void Encode(IBufferWriter<byte> output)
@@ -81,12 +83,11 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
         }
     }
 
-    private static SurvivingReplica Of(LocalReplica held)
+    /// <param name="kept">The end of the orphan with which the replica began.</param>
+    private static SurvivingReplica Of(LocalReplica held, LogEnd kept)
     {
-        var (seen, group) = (held.Status.Read(), held.Status.Configuration);
-        using var applied = held.Store.Pin();
-        var timeMs = HybridTime.MsOf(Math.Max(held.Status.LogTicks, applied.LogTime));
-        var replica = new SurvivingReplica(held.Id, seen.LastTerm, seen.LastIndex, (ulong)timeMs);
+        var (own, group) = (LogEnd.Of(held), held.Status.Configuration);
+        var replica = SurvivingReplica.Of(held.Id, kept.IsAfter(own) ? kept : own);
         return group.IsVoter(held.Replica) ? replica with { Voter = held.Replica, Group = group } : replica;
     }
 
@@ -111,4 +112,7 @@ public readonly record struct SurvivingReplica(PartitionId Partition, Term Term,
 
     /// <summary>Its Raft configuration, or null if it does not vote.</summary>
     public RaftConfiguration? Group { get; init; }
+
+    internal static SurvivingReplica Of(PartitionId partition, LogEnd end) =>
+        new(partition, end.Term, end.Index, (ulong)HybridTime.MsOf(end.Ticks));
 }

@@ -4,9 +4,9 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// The data of a replica that has left its group, because a forced recovery continued the partition from another replica. It is not open, so it never votes
-/// and answers no reads. It stays until the partition's next replica on this node has all data, or until there are enough replicas elsewhere. If the chosen
-/// replica is lost before that, a second forced recovery continues from this one.
+/// The data of a stale replica that its node keeps for a forced recovery. Its group has removed it, or a forced recovery
+/// has continued the partition from another replica. It is not open, so it never votes and answers no reads. The
+/// partition's next replica on this node begins with this data.
 /// </summary>
 internal static class OrphanedReplica
 {

@@ -401,11 +401,12 @@ internal sealed class Replica : IDisposable
 
     /// <summary>
     /// The log does not reach back to what a follower needs. By the time that the transfer starts, the follower may have got it from an earlier leader's
-    /// snapshot. An empty replica gets a snapshot even if the log is complete.
+    /// snapshot. A new replica may get a snapshot even if the log is complete.
     /// </summary>
     private void SendSnapshot(ReplicaId to)
     {
-        if (_sender.NodeOf(to) is { IsNone: false } node) _snapshots.Send(Store, node, to, LogIndex.Max(_raft.Log.SnapshotIndex, new LogIndex(1)));
+        var needed = LogIndex.Max(_raft.Log.SnapshotIndex, LogIndex.Max(to.AddedIndex, new LogIndex(1)));
+        if (_sender.NodeOf(to) is { IsNone: false } node) _snapshots.Send(Store, node, to, needed);
     }
 
     private void Apply(LogIndex through)

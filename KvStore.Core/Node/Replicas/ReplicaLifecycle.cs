@@ -16,7 +16,8 @@ namespace KvStore.Core.Node.Replicas;
 /// manifest first. So a crash never leaves a replica without its votes, and no replica uses the entries of an earlier one.
 /// </remarks>
 internal sealed class ReplicaLifecycle(
-    NodeContext context, ReplicaMap replicaMap, StorageEngine storage, WriteAheadLog wal, ISnapshots snapshots, Prng random)
+    NodeContext context, ReplicaMap replicaMap, StorageEngine storage, WriteAheadLog wal, ISnapshots snapshots,
+    OrphanStore orphans, Prng random)
 {
     /// <summary>
     /// If a partition is quiet, its followers learn about a commit after this time, or at most after twice as long. On a busy node the next write
@@ -30,9 +31,20 @@ internal sealed class ReplicaLifecycle(
     /// <summary>Replaying this much log takes no longer than a snapshot, and does not wait in the snapshot queue.</summary>
     private const int MaxReplayBytes = 256 << 10;
 
+    /// <summary>
+    /// A stale replica replays at most this fraction of its partition's size. Unlike snapshots, all partitions replay at
+    /// once, without a limit on their rate or a check of the disk space.
+    /// </summary>
+    private const int StaleReplayDivisor = 8;
+
     private readonly Lock _gate = new();
     private readonly List<(Lsn After, Action Next)> _awaitsLog = [];
+    private readonly Lock _closing = new();
     private int _awaited;
+    private volatile bool _isAdvancing;
+
+    public void Register(NodeServices services) =>
+        services.Every(NodeServices.SecondNs / 2, AdvanceOrphans, onlyIf: () => !_isAdvancing && orphans.HasWork);
 
     /// <summary>Continues a replica that was here before this start. Call this before the shards run.</summary>
     /// <param name="recovery">The partition's log, as recovered from the WAL.</param>
@@ -58,31 +70,43 @@ internal sealed class ReplicaLifecycle(
         if (IsNew(partition, replica)) VoidLog(partition, () => Begin(partition, replica, groupConfig));
     });
 
-    /// <summary>Ends a replica and removes its data. Nothing happens if the partition is not here.</summary>
-    public void Close(PartitionId partition)
+    /// <summary>Ends a replica. Nothing happens if the partition is not here.</summary>
+    /// <param name="keepsData">Whether it becomes an orphan. Otherwise its data is removed.</param>
+    public void Close(PartitionId partition, bool keepsData)
     {
-        if (replicaMap.TakeOut(partition) is not { } held) return;
-        Action<Replica> closed = replica =>
+        lock (_closing)
         {
+            if (replicaMap.Find(partition) is not { } held) return;
+
+            // In this order, a forced recovery finds the data at every moment.
+            if (keepsData) orphans.OnClosing(held);
+            replicaMap.TakeOut(partition);
+            held.Shard.Post(ShardEvent.ForShard(shard => shard.Close(partition, OnClosed)));
+        }
+
+        void OnClosed(Replica replica)
+        {
+            replica.Store.Overlay.Clear();
             replicaMap.OnClosed();
             snapshots.Forget(partition);
             snapshots.Run(() =>
             {
-                storage.DropPartition(partition);
-                VoidLog(partition, replica.Dispose);
+                if (keepsData) orphans.OnClosed(partition, LogTail.Of(replica));
+                else Drop(partition);
+                replica.Dispose();
             });
-        };
-        held.Shard.Post(ShardEvent.ForShard(shard => shard.Close(partition, closed)));
+        }
     }
 
-    /// <summary>Whether an orphaned replica of a partition is here.</summary>
-    public bool HasOrphan(PartitionId partition) => replicaMap.Find(partition) is null && storage.Find(partition) is { } store && OrphanedReplica.Is(store);
+    /// <summary>Whether an orphaned replica of a partition is here, or one that is about to be.</summary>
+    public bool HasOrphan(PartitionId partition) => orphans.IsPending(partition) || IsOrphan(partition);
 
-    /// <summary>Removes the orphaned replica of a partition that has enough other replicas, if there is one.</summary>
-    /// <param name="group">The Raft configuration. It is ignored if it is older than the orphaned data.</param>
+    /// <summary>Removes the orphaned replica of a partition, if there is one.</summary>
+    /// <param name="group">The configuration that makes it needless. It is ignored unless it is newer than the replica.</param>
     public void DropOrphan(PartitionId partition, RaftConfiguration group) => snapshots.Run(() =>
     {
-        if (HasOrphan(partition) && storage.Find(partition)!.Durable.Index < group.Index) storage.DropPartition(partition);
+        if (storage.NewestReplicaOf(partition).CompareTo(ReplicaId.AddedAt(group.Index)) >= 0) return;
+        if (orphans.TryCancel(partition) || IsOrphan(partition)) Drop(partition);
     });
 
     /// <summary>Whether neither this replica nor a later one of the partition was ever on this node, as far as the store knows.</summary>
@@ -91,6 +115,9 @@ internal sealed class ReplicaLifecycle(
     /// <summary>The WAL is durable up to this record. Called after every batch. Any thread.</summary>
     public void OnDurable(Lsn through)
     {
+        // The WAL stores its durable LSN and loads the count, and VoidLog does the reverse. Without a full fence in
+        // both, each could miss the other's store, and the callback would wait for the next batch.
+        Interlocked.MemoryBarrier();
         if (Volatile.Read(ref _awaited) == 0) return;
         lock (_gate)
         {
@@ -119,7 +146,7 @@ internal sealed class ReplicaLifecycle(
         }
 
         shard.Log.Submit();
-        VoidLog(partition, () => { });
+        VoidLog(partition);
     }
 
     /// <summary>Voids the partition's records in the WAL, and calls <paramref name="next"/> when that is durable.</summary>
@@ -133,6 +160,7 @@ internal sealed class ReplicaLifecycle(
             Volatile.Write(ref _awaited, _awaitsLog.Count);
         }
 
+        Interlocked.MemoryBarrier();
         OnDurable(wal.Durable);
     }
 
@@ -150,7 +178,28 @@ internal sealed class ReplicaLifecycle(
         replicaMap.Add(held);
     }
 
-    private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || HasOrphan(id)) && HasNeverHad(id, replica);
+    private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || IsOrphan(id)) && HasNeverHad(id, replica);
+
+    private bool IsOrphan(PartitionId id) =>
+        replicaMap.Find(id) is null && storage.Find(id) is { } store && OrphanedReplica.Is(store);
+
+    private void Drop(PartitionId partition)
+    {
+        storage.DropPartition(partition);
+        VoidLog(partition);
+    }
+
+    private void AdvanceOrphans()
+    {
+        _isAdvancing = true;
+        snapshots.Run(() =>
+        {
+            orphans.Advance(VoidLog);
+            _isAdvancing = false;
+        });
+    }
+
+    private void VoidLog(PartitionId partition) => VoidLog(partition, () => { });
 
     private (LocalReplica Handle, Replica Replica) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
     {
@@ -161,6 +210,7 @@ internal sealed class ReplicaLifecycle(
             MaxAppendBytes = context.Options.MaxAppendBytes,
             CommitNoticeMs = CommitNoticeMs,
             MaxReplayBytes = MaxReplayBytes,
+            MaxStaleReplayBytes = () => Math.Max(MaxReplayBytes, store.EstimateBytes() / StaleReplayDivisor),
             PreVoteTimeoutMs = PreVoteTimeoutMs,
         };
         var raft = recovery.Finish(options, replica, RaftConfiguration.Decode(store.Configuration), random.Fork());

@@ -114,4 +114,7 @@ public sealed record NodeOptions
 
     /// <summary>How far a clock may differ from most others before it counts as wrong. Timestamps from further in the future are refused.</summary>
     public int MaxClockSkewMs { get; init; } = 10_000;
+
+    /// <summary>The setting node.zone, for the status. A member's zone is that of the topology.</summary>
+    internal string Zone { get; init; } = "";
 }

@@ -90,6 +90,8 @@ internal sealed class SnapshotReceiver(
 
         if (AnswerTo(held, index, bytes) is var answer and not SnapshotAnswer.Continue)
         {
+            // The replicas that earlier snapshots have replaced may still take the space.
+            if (answer == SnapshotAnswer.Full) context.Storage().ReclaimDeadData();
             Ack(from, stream, 0, answer);
             return;
         }

@@ -55,6 +55,24 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
         return merges.Concat(rewrites).FirstOrDefault(plan => plan?.InputBytes <= maxBytes);
     }
 
+    /// <summary>The next merge that frees dead data, however little, or null. No other merge may be running.</summary>
+    /// <param name="roomBytes">The space for its result.</param>
+    public CompactionPlan? PickDead(TableVersion version, long roomBytes)
+    {
+        IEnumerable<CompactionPlan?> plans =
+            from level in Enumerable.Range(1, LastLevel)
+            from table in version.Level(level)
+            where table.DeadShare > 0 && IsFree(table)
+            orderby table.DeadShare descending
+            select new CompactionPlan(level, level, [table], []);
+
+        // Level 0 may also have overwritten what the levels below it hold.
+        if (version.Level(0).Length > 0)
+            plans = plans.Append(PlanLevel0(version, [], new LevelTargets(version, options.BaseLevelBytes).BaseLevel));
+        return plans.FirstOrDefault(
+            plan => plan?.Inputs.Sum(table => (1 - table.DeadShare) * table.Info.Bytes) <= roomBytes);
+    }
+
     /// <summary>Whether a table is merged downwards, only because of what is gone.</summary>
     public static bool IsToSink(TableFile table) => table.GoneShare > LargestDeadShare;
 

@@ -185,6 +185,13 @@ internal sealed class CompactionWorker : IWorkItem
     {
         var maxBytes = Volatile.Read(ref _maxBytes);
         if (_picker.Pick(_tree.Current, _tree.Running, maxBytes) is { } urgent) return urgent;
+        if (_tree.ReclaimsDeadData && _tree.Running.Count == 0)
+        {
+            // The last quarter of the reserve belongs to deletions.
+            var roomBytes = Math.Min(maxBytes, _engine.SpareBytes + (_engine.ReservedSpaceBytes * 3 / 4));
+            if (_picker.PickDead(_tree.Current, roomBytes) is { } rewrite) return rewrite;
+            _tree.ReclaimsDeadData = false;
+        }
 
         // A full compaction takes one merge at a time, because each needs space for its result.
         if (_tree.RewriteBelow == 0 || _tree.Running.Count > 0) return null;

@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;
@@ -55,7 +56,8 @@ internal static class MembershipCall
         while (true)
         {
             var reply = await send(client);
-            if (reply.IsMember && reply.Invitation.Length == 0) await AwaitPrimariesAsync(client, context);
+            if (reply.IsMember && reply.Invitation.Length == 0 && await AwaitPrimariesAsync(client, context) is { } topology)
+                WarnOfZones(context, topology, reply.Operation);
             if (reply.IsMember || reply.Nodes.Count < reply.Size) return reply;
             if (Stopwatch.GetElapsedTime(start) >= timeout)
             {
@@ -71,18 +73,29 @@ internal static class MembershipCall
         }
     }
 
+    /// <summary>The warnings come before the data moves, so that the operator can still cancel the operation.</summary>
+    private static void WarnOfZones(CtlContext context, TopologyReply topology, ClusterOperation? operation)
+    {
+        var warnings = operation is null
+            ? ZoneNames.TwinsOf(topology).Select(twin => $"{twin.What}. {twin.Advice}")
+            : ZoneNames.Changes(topology, operation);
+        foreach (var warning in warnings) context.Say(warning);
+    }
+
     /// <summary>
     /// Waits until every partition has a primary, so that the next command works. The cluster is already bootstrapped, so errors do not matter here.
     /// </summary>
-    private static async Task AwaitPrimariesAsync(KvClient client, CtlContext context)
+    /// <returns>The last topology that the node sent.</returns>
+    private static async Task<TopologyReply?> AwaitPrimariesAsync(KvClient client, CtlContext context)
     {
+        TopologyReply? topology = null;
         var start = Stopwatch.GetTimestamp();
         while (Stopwatch.GetElapsedTime(start) < s_electionWait)
         {
             try
             {
-                var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-                if (!topology.Leaders.Contains((ushort)0)) return;
+                topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
+                if (!topology.Leaders.Contains((ushort)0)) break;
             }
             catch (KvException e) when (e.Code is KvError.Starting or KvError.NotInitialized or KvError.Unavailable)
             {
@@ -90,10 +103,12 @@ internal static class MembershipCall
             }
             catch (KvException)
             {
-                return;
+                break;
             }
 
             await Task.Delay(s_pollInterval, context.Interrupted);
         }
+
+        return topology;
     }
 }

@@ -3,6 +3,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Recovery;
+using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -93,6 +94,10 @@ internal static class SmallFileTargets
         OnDisk("clock", [nameof(ClockFile)], ClockFile.FileName, RepairEnd,
             (disk, random) => new ClockFile((ulong)random.NextInt64(), random.NextInt64()).Write(disk, Directory),
             disk => ClockFile.Read(disk, Directory)?.Encode() ?? []),
+        OnDisk("log-tail", [nameof(LogTail)], "0000.tail", RepairEnd,
+            (disk, random) => disk.SetContent(
+                LogTail.PathOf(Directory, default), new LogTail(default, [(new Term(1), new byte[random.Next(20, 60)])]).Encode()),
+            disk => LogTail.Read(disk, Directory, default)?.Encode() ?? []),
         OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
             (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk =>
                 OriginFile.Read(disk, Directory)?.Encode() ?? []),

@@ -12,6 +12,17 @@ internal static class SiteBugs
         {
             Story = "No_step_of_a_regrouping_puts_a_majority_into_one_zone",
         },
+        new("stale-replica-dropped-early", "a node keeps a stale replica until its zone has a current one",
+            new PlantedEdit(
+                "KvStore.Core/Node/Cluster/Moves/OrphanRule.cs", "topology.Find(node)?.Zone == self.Zone", "true"))
+        {
+            Story = nameof(Sites.ZoneLossTests),
+        },
+        new("stale-replica-without-tail", "a stale replica keeps the entries whose commit it has not seen",
+            new PlantedEdit("KvStore.Core/Node/Replicas/OrphanStore.cs", "tail.Entries.Count > 0", "false"))
+        {
+            Story = nameof(Sites.ZoneLossTests),
+        },
         new("distance-beats-preference", "a distant preferred zone leads",
             new PlantedEdit(Balancer, "ZoneAdvantageOf(peer) == 0", "true"))
         {

@@ -1,5 +1,4 @@
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation.Runs;
 using NUnit.Framework;
@@ -48,7 +47,7 @@ internal sealed class SiteRecoveryTests
         foreach (var node in lost) cluster.Crash(node);
         if (!lost.Contains(first) && !cluster.IsUp(first)) cluster.Restart(first);
         scene.Pass(2);
-        if (TryForceRecovery(scene, lost))
+        if (scene.TryForceRecovery(lost))
         {
             count("forced recoveries", 1);
             count("with absent nodes", hasAbsent ? 1 : 0);
@@ -60,18 +59,6 @@ internal sealed class SiteRecoveryTests
         ReplaceLost(scene, lost);
         scene.AwaitBalance();
         scene.WriteAll();
-    }
-
-    private static bool TryForceRecovery(SiteScene scene, int[] lost)
-    {
-        try
-        {
-            return lost.Length > 0 && scene.Cluster.ForceRecovery(lost) is not null;
-        }
-        catch (KvException refusal) when (refusal.Message.Contains("no forced recovery is needed", StringComparison.Ordinal))
-        {
-            return false;
-        }
     }
 
     private static void ReplaceLost(SiteScene scene, int[] lost)

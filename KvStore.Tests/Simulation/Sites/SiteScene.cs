@@ -3,6 +3,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Ring;
@@ -66,6 +67,19 @@ internal sealed class SiteScene : IDisposable
 
     public KvNode? PrimaryOf(PartitionId partition) =>
         Cluster.Running.Where(node => node.StatusOf(partition)?.Read().Role == RaftRole.Leader).MaxBy(node => node.StatusOf(partition)!.Configuration.Index);
+
+    /// <summary>Returns false if every partition still has a majority.</summary>
+    public bool TryForceRecovery(int[] lost)
+    {
+        try
+        {
+            return lost.Length > 0 && Cluster.ForceRecovery(lost) is not null;
+        }
+        catch (KvException refusal) when (refusal.Message.Contains("no forced recovery is needed", StringComparison.Ordinal))
+        {
+            return false;
+        }
+    }
 
     public void AwaitRepairOf(string absent) => Await(() => Absent == absent && Topology.Operations.All(operation => !operation.IsOpen));
 

@@ -8,23 +8,32 @@ namespace KvStore.Core.Node.Cluster.Health;
 /// </summary>
 internal sealed class DowntimeTracker
 {
-    private readonly Dictionary<NodeId, long> _lastContactNs = [];
+    private Dictionary<NodeId, ulong> _downMs = [];
+    private long _lastMs;
+
+    /// <summary>For how long the present outage has lasted. Null if there is none.</summary>
+    private long? _outageMs;
 
     /// <summary>
-    /// Returns the members that no node reaches now, with their downtime in ms. Call it about once a second, because it knows nothing about the time between
-    /// calls.
+    /// Returns the downtime of each member in ms. Call it about once a second, because it knows nothing about the time
+    /// between calls.
     /// </summary>
-    /// <param name="members">Each member, and whether any node receives its heartbeats.</param>
-    /// <param name="nowNs">The time since boot.</param>
-    public Dictionary<NodeId, ulong> Update(IEnumerable<(NodeId Id, bool HasContact)> members, long nowNs)
+    /// <param name="down">The members whose heartbeats no node receives.</param>
+    /// <param name="isOutage">Whether so many are down that no repair may begin. That time does not count.</param>
+    /// <param name="longOutageMs">
+    /// After such an outage, all timers start again, because hosts boot minutes apart. If short ones did that too, a node
+    /// in a crash loop would prevent the repair of a dead one for ever.
+    /// </param>
+    /// <param name="nowMs">The time since boot.</param>
+    public Dictionary<NodeId, ulong> Update(IEnumerable<NodeId> down, bool isOutage, long longOutageMs, long nowMs)
     {
-        var away = new Dictionary<NodeId, ulong>();
-        foreach (var (id, hasContact) in members)
-        {
-            if (hasContact || !_lastContactNs.TryGetValue(id, out var contactNs)) _lastContactNs[id] = contactNs = nowNs;
-            if (!hasContact) away[id] = (ulong)(nowNs - contactNs) / 1_000_000;
-        }
-
-        return away;
+        var passedMs = nowMs - _lastMs;
+        var outageMs = isOutage ? (_outageMs ?? 0) + passedMs : _outageMs + passedMs;
+        if (outageMs >= longOutageMs) _downMs = [];
+        var countedMs = outageMs is null ? (ulong)passedMs : 0;
+        _downMs = down.ToDictionary(id => id, id => _downMs.TryGetValue(id, out var ms) ? ms + countedMs : 0);
+        _outageMs = isOutage ? outageMs : null;
+        _lastMs = nowMs;
+        return _downMs;
     }
 }

@@ -97,6 +97,7 @@ internal sealed class HealthReporter(
         var self = context.Member;
         var (now, blockedReason) = (moves(), AdmissionBlockedReason);
         var storage = context.Storage().ReadStatistics();
+        var unreplicated = context.Counters.Unreplicated;
         return context.Observer.Complete(new StatusReply
         {
             Node = context.Self.Value,
@@ -117,8 +118,8 @@ internal sealed class HealthReporter(
             ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
             Condition = heartbeats.ConditionOf(context.Self),
             SkewMs = heartbeats.SkewMs,
-            AtRiskWrites = (ulong)context.Counters.AtRiskWrites,
-            DetachedWrites = (ulong)context.Counters.DetachedWrites,
+            AtRiskWrites = (ulong)unreplicated.AtRisk,
+            DetachedWrites = (ulong)unreplicated.Detached,
             DetachedOldestMs = DetachedOldestMs(),
             ExpiryDelayMs = ExpiryDelayMs(),
             Watchers = (uint)context.Counters.Watchers,
@@ -136,6 +137,7 @@ internal sealed class HealthReporter(
             Name = self.Name,
             Address = self.Address,
             Zone = self.Zone,
+            ConfiguredZone = context.Options.Zone,
             Leaders = [.. topology.Partitions.Select(partition => heartbeats.LeaderHint(partition).Value)],
             Differing = [.. replicaMap.All.Where(held => held.Status is { ReplicasDiffer: true, Role: RaftRole.Leader }).Select(held => held.Id.Value)],
             Undecided = [.. replicaMap.All.Where(held => held.Status.Read().IsUndecided).Select(held => held.Id.Value)],
@@ -216,14 +218,10 @@ internal sealed class HealthReporter(
     private void SetProbes(long nowNs)
     {
         var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive)
-            && heartbeats.Peers.Any(peer => !peer.Alive && MayBeVoter(peer.Id));
+            && heartbeats.Peers.Any(peer => !peer.Alive && !context.Topology.IsReleased(peer.Id));
         var probes = isExposed && context.SyncTimes.Read(nowNs) < CheapSyncNs && !context.Storage().LacksSpace;
         foreach (var shard in replicaMap.Shards) shard.Log.ProbesEverySecond = probes;
     }
-
-    /// <summary>An absent member votes nowhere once its repair has ended.</summary>
-    private bool MayBeVoter(NodeId node) => context.Topology.Find(node) is not { Absence.IsAbsent: true }
-        || context.Topology.Operations.Any(operation => operation.IsOpen && operation.IsAbout(node.Value));
 
     /// <summary>Whether a partition is to get a replica here, and may have fewer than three working ones until then.</summary>
     private bool IsAwaitedIn(PartitionId partition)
@@ -234,7 +232,11 @@ internal sealed class HealthReporter(
         return _health?.IsFullyReplicated(partition.Value) != true || _health.Topology.Version != context.Topology.Version;
     }
 
-    private static PartitionSize SizeOf(LocalReplica held) => new(held.Id.Value, (ulong)held.Store.EstimateBytes());
+    private static PartitionSize SizeOf(LocalReplica held)
+    {
+        var (bytes, minBytes) = held.Store.EstimateSize();
+        return new(held.Id.Value, (ulong)bytes, (ulong)minBytes);
+    }
 
     private UsageReport Usage()
     {

@@ -10,8 +10,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Cluster.Moves;
 
 /// <summary>
-/// Opens and closes this node's replicas according to the Raft configurations that their groups have applied. The topology decides nothing here: it only says
-/// what the groups are going to do.
+/// Opens and closes this node's replicas according to the Raft configurations that their groups have applied. The topology only says what the groups are going
+/// to do, and so whether the data of a closed replica stays (<see cref="OrphanRule"/>).
 /// </summary>
 /// <remarks>
 /// Both frames use the control lane. GroupConfig is {u16 partition, configuration}, and GroupConfigWanted {u16 partition} asks for one. A leader sends the
@@ -23,14 +23,17 @@ internal sealed class GroupConfigSync(
     NodeContext context, ulong incarnation, ReplicaMap replicaMap, ReplicaLifecycle replicas, Heartbeats heartbeats, Action<Exception> fatal)
 {
     /// <summary>A replica that has been stale for longer may have been removed without learning of it.</summary>
-    private const long OutOfContactMs = 10_000;
+    private const long OutOfContactMs = 3_000;
 
     /// <summary>Only the heartbeat thread sends requests, so they share one buffer.</summary>
     private readonly ByteBuffer _request = new();
 
+    private (int LivePeers, ulong Version) _known;
+
     public void Register(NodeServices services)
     {
         services.Every(NodeServices.SecondNs, RequestDoubtful);
+        services.EveryHeartbeat(RequestOnContact);
         services.Handle([PeerFrame.GroupConfig, PeerFrame.GroupConfigWanted], (from, type, _, body) => Receive(from, type, body));
     }
 
@@ -65,7 +68,18 @@ internal sealed class GroupConfigSync(
     }
 
     /// <summary>
-    /// Asks the leaders about replicas and spare copies that the topology no longer puts here, about replicas that have long had no contact with their group,
+    /// A removed replica answers reads until it is closed. So the node asks as soon as it reaches another peer, or learns
+    /// of its absence.
+    /// </summary>
+    private void RequestOnContact()
+    {
+        var (live, version) = (heartbeats.Peers.Count(peer => peer.Alive), context.Topology.Version);
+        if (live > _known.LivePeers || (version > _known.Version && context.Member.Absence.IsAbsent)) RequestDoubtful();
+        _known = (live, version);
+    }
+
+    /// <summary>
+    /// Asks the groups about replicas and orphans that the topology no longer puts here, about replicas that have long had no contact with their group,
     /// and about replicas that the topology puts here but that are missing.
     /// </summary>
     private void RequestDoubtful()
@@ -74,11 +88,24 @@ internal sealed class GroupConfigSync(
         foreach (var partition in topology.Partitions)
         {
             var isWanted = topology.ReplicasOf(partition).Contains(context.Self);
-            if (replicaMap.Find(partition) is { } held ? isWanted && !IsOutOfContact(held) : !isWanted && !replicas.HasOrphan(partition)) continue;
-            var leader = heartbeats.LeaderHint(partition);
-            if (!leader.IsNone && leader != context.Self) Send(leader, PeerFrame.GroupConfigWanted, partition, [], _request);
+            var held = replicaMap.Find(partition);
+            if (held is not null ? isWanted && !IsOutOfContact(held) : !isWanted && !replicas.HasOrphan(partition)) continue;
+            foreach (var node in SourcesOf(partition, held).Where(node => node != context.Self))
+                Send(node, PeerFrame.GroupConfigWanted, partition, [], _request);
         }
     }
+
+    /// <summary>Without a leader, any other replica can tell an open one that it was removed.</summary>
+    private IEnumerable<NodeId> SourcesOf(PartitionId partition, LocalReplica? held)
+    {
+        if (heartbeats.LeaderHint(partition) is { IsNone: false } leader) return [leader];
+        if (held is null) return [];
+        return held.Status.Configuration.Members.Select(member => member.Node)
+            .Union(context.Topology.ReplicasOf(partition).ToArray()).Where(heartbeats.IsAlive);
+    }
+
+    private bool KeepsData(PartitionId partition, RaftConfiguration group) =>
+        OrphanRule.Keeps(context.Topology, context.Member, partition, group, heartbeats.IsAlive);
 
     /// <summary>Stops the node if its group counts on a replica that it has never had. This may block on the disk.</summary>
     private void RequireKnown(PartitionId partition, ReplicaId id)
@@ -91,7 +118,7 @@ internal sealed class GroupConfigSync(
     {
         if (!held.Status.Configuration.Contains(held.Replica)) return true;
         var boundMs = Staleness.BoundMs(held.Status.BaseNs(), context.NowNs);
-        return (boundMs ?? heartbeats.UpNs / 1_000_000) > OutOfContactMs;
+        return boundMs is null or > OutOfContactMs;
     }
 
     /// <summary>
@@ -102,14 +129,14 @@ internal sealed class GroupConfigSync(
     {
         if (replicaMap.Find(partition) is { } held)
         {
-            if (!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0) replicas.Close(partition);
+            if (!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0)
+                replicas.Close(partition, KeepsData(partition, group));
             return;
         }
 
         if (group.ReplicaOn(context.Self) is not { } id || group.Find(id)!.Value.Incarnation != incarnation)
         {
-            // If the partition is wanted here, its next replica begins with the spare copy.
-            if (group.Voters.Length > 1 && !context.Topology.ReplicasOf(partition).Contains(context.Self)) replicas.DropOrphan(partition, group);
+            if (replicas.HasOrphan(partition) && !KeepsData(partition, group)) replicas.DropOrphan(partition, group);
             return;
         }
 

@@ -88,6 +88,9 @@ internal sealed class ReplicaMover(
     private void ReportLeaderless(LocalReplica held, Topology topology)
     {
         var group = held.Status.Configuration;
+
+        // This replica has missed a whole repair, so the topology says more about the voters.
+        if (group.Voters.Any(voter => topology.IsReleased(voter.Node))) return;
         NodeId[] wanted = [.. topology.ReplicasOf(held.Id)];
         var isElsewhere = group.IsJoint || group.Voters.Length < wanted.Length || group.Voters.Any(voter => !wanted.Contains(voter.Node));
         if (isElsewhere && group.Members.Any(member => member.Node == context.Self)) _moves.Add(Describe(held, group, wanted, wait: null));

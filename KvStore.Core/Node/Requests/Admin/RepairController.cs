@@ -16,10 +16,13 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
 {
     private const long RetryRefusedNs = 30 * NodeServices.SecondNs;
 
+    /// <summary>An outage is long if it lasts for this fraction of the timeout.</summary>
+    private const int LongOutageDivisor = 10;
+
     private readonly DowntimeTracker _downtimes = new();
 
-    /// <summary>Why the repair or the return of a member was refused, and when it is tried again. Any thread.</summary>
-    private readonly ConcurrentDictionary<string, (string Note, long UntilNs)> _refused = new(StringComparer.Ordinal);
+    /// <summary>The refusal of each member, for as long as it waits for that change. Any thread.</summary>
+    private readonly ConcurrentDictionary<string, Refusal> _refused = new(StringComparer.Ordinal);
 
     private Dictionary<NodeId, ulong> _away = [];
 
@@ -29,10 +32,19 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
     public void Observe(bool decides)
     {
         var peers = coordinator.Heartbeats.Peers.ToList();
-        var contacts = peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.SeesAlive(peer.Id))));
-        _away = _downtimes.Update(contacts, Context.NowNs);
+        var down = peers.Where(peer => !peer.Alive && !peers.Exists(other => other.Alive && other.SeesAlive(peer.Id)))
+            .Select(peer => peer.Id).ToList();
+        var topology = Context.Topology;
+        _away = _downtimes.Update(
+            down, DeadNodePolicy.IsOutage(topology, down), Context.DeadNodeTimeoutMs / LongOutageDivisor,
+            Context.NowNs / 1_000_000);
         foreach (var (name, refusal) in _refused)
-            if (Context.NowNs >= refusal.UntilNs) _refused.TryRemove(name, out _);
+        {
+            var waits = topology.Members.Any(member => member.Name == name
+                && member.Absence.IsAbsent == refusal.IsReturn && down.Contains(member.Id) != refusal.IsReturn);
+            if (!waits || !decides || topology.IsPaused) _refused.TryRemove(name, out _);
+        }
+
         if (!decides) health.RepairNotes = [];
     }
 
@@ -44,35 +56,50 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
         health.RepairNotes =
         [
             .. DeadNodePolicy.Notes(topology, view, _away, timeoutMs).Select(note =>
-                _refused.TryGetValue(topology.NameOf(new NodeId(note.Node)), out var refusal) ? note with { Text = refusal.Note } : note),
+                _refused.TryGetValue(topology.NameOf(new NodeId(note.Node)), out var refusal)
+                    ? note with { Text = refusal.Note, IsRefused = true }
+                    : note),
         ];
         var change = DeadNodePolicy.Next(topology, view, _away, timeoutMs);
-        return change is ChangeRequest.Repair repair && repair.Nodes.All(_refused.ContainsKey) ? null : change;
+
+        // A refused member is tried again with each one that becomes ready, because together they have smaller shares.
+        if (change is ChangeRequest.Return back && back.Nodes.All(WaitsForRetry))
+            change = DeadNodePolicy.Next(topology, view with { HealthyMs = new Dictionary<NodeId, ulong>() }, _away, timeoutMs);
+        return change is ChangeRequest.Repair repair && repair.Nodes.All(WaitsForRetry) ? null : change;
     }
 
     /// <summary>Returns the receiver for the answer to a change. Null if the change is neither a repair nor a return.</summary>
     public IReplySink? SinkFor(ChangeRequest change) => change switch
     {
-        ChangeRequest.Repair repair => new RefusalSink(this, repair.Nodes, "No automatic repair begins"),
-        ChangeRequest.Return back => new RefusalSink(this, back.Nodes, "It does not take its share back"),
+        ChangeRequest.Repair repair => new RefusalSink(this, repair.Nodes, isReturn: false),
+        ChangeRequest.Return back => new RefusalSink(this, back.Nodes, isReturn: true),
         _ => null,
     };
+
+    private bool WaitsForRetry(string name) => _refused.TryGetValue(name, out var refusal) && Context.NowNs < refusal.RetryNs;
 
     private ulong HealthyMsOf(ClusterMember member)
     {
         var heartbeats = coordinator.Heartbeats;
-        if (heartbeats.ConditionOf(member.Id) != NodeCondition.None || _refused.ContainsKey(member.Name)) return 0;
+        if (heartbeats.ConditionOf(member.Id) != NodeCondition.None) return 0;
         var ns = member.Id == Context.Self ? heartbeats.UpNs : heartbeats.Find(member.Id) is { Alive: true } peer ? Context.NowNs - peer.HealthySinceNs : 0;
         return (ulong)Math.Max(0, ns / 1_000_000);
     }
 
-    private sealed class RefusalSink(RepairController owner, IReadOnlyList<string> names, string outcome) : IReplySink
+    private sealed record Refusal(bool IsReturn, string Note, long RetryNs);
+
+    private sealed class RefusalSink(RepairController owner, IReadOnlyList<string> names, bool isReturn) : IReplySink
     {
         public void Reply(ulong requestId, in Answer answer)
         {
             if (answer.Type != FrameType.Error || answer.Error is not { Code: KvError.DiskFull } error) return;
-            foreach (var name in names)
-                owner._refused[name] = ($"{outcome}, because {error.Message}. Free some space there.", owner.Context.NowNs + RetryRefusedNs);
+            var note = isReturn
+                ? $"Its return is refused, because {error.Message}. Free some space there, or give it a larger disk. "
+                    + "To copy as much as fits: 'sudo kvctl cluster rebalance'."
+                : $"No automatic repair begins, because {error.Message}. Free some space there. "
+                    + "To begin anyway: 'sudo kvctl cluster repair'.";
+            var refusal = new Refusal(isReturn, note, owner.Context.NowNs + RetryRefusedNs);
+            foreach (var name in names) owner._refused[name] = refusal;
         }
     }
 }

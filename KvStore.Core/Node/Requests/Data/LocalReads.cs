@@ -7,6 +7,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
+using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -40,8 +41,11 @@ internal readonly record struct PinnedRead(
 /// <summary>Reads of the replicas on this node, on the caller's thread: pinned views, no queue.</summary>
 internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Heartbeats heartbeats)
 {
+    /// <summary>See <see cref="MayAnswer"/>. Three members have no node to which a repair could move a replica.</summary>
+    private bool _isStarting = context.Topology.Members.Length > Topology.MinMembers;
+
     /// <summary>Whether this node has a replica that may answer reads.</summary>
-    public bool Holds(PartitionId partition) => replicaMap.Find(partition) is { HasData: true };
+    public bool Holds(PartitionId partition) => replicaMap.Find(partition) is { } held && MayAnswer(held);
 
     public PartitionStore? StoreOf(PartitionId partition) => replicaMap.Find(partition)?.Store;
 
@@ -81,7 +85,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     /// until then it may be as old as any replica.
     /// </summary>
     public bool CanAnswer(ReadConsistency consistency, PartitionId partition, in WireRevision atLeast) =>
-        replicaMap.Find(partition) is { HasData: true } held
+        replicaMap.Find(partition) is { } held && MayAnswer(held)
         && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
         && (IsDetached(atLeast)
             ? held.Store.Overlay.ShowsDetached && atLeast.Node == context.Self.Value
@@ -181,6 +185,16 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         var nowMs = info.ExpiresAtMs == 0 ? 0 : context.Clock.ExpiryNowMs(view.LogTime);
         Append(ref writer, partition, consistency, baseNs, nowMs, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out _);
         return true;
+    }
+
+    /// <summary>
+    /// A repair may have removed the replica while the node was down. So after a start, it answers only when a leader has
+    /// confirmed its state, or when the live peers have had time to report its removal.
+    /// </summary>
+    private bool MayAnswer(LocalReplica held)
+    {
+        if (_isStarting && heartbeats.KnowsWhoIsDown) _isStarting = false;
+        return held.HasData && (!_isStarting || held.Status.Role == RaftRole.Leader || held.Status.BaseNs() != 0);
     }
 
     private static uint OmittedBytes(in ReadView view, Lookup lookup, bool sizesOnly) =>

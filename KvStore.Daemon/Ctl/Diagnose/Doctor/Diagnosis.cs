@@ -36,6 +36,9 @@ internal static class Diagnosis
         if (cluster.Topology.Restore.IsRunning) yield return new(StatusDocument.Restoring, StatusDocument.RestoringAdvice);
         foreach (var host in SharedHosts.Of(cluster.Topology))
             yield return new(host, $"{SharedHosts.Risk} Give each node a host of its own: see docs/how-to/run-on-one-host.md.");
+        foreach (var member in cluster.Members.Where(member => member.IsReturnRefused))
+            yield return new($"{member.Member.Name} stays absent, and has no current replicas", member.RepairNote);
+        foreach (var twin in ZoneNames.TwinsOf(cluster.Topology)) yield return new(twin.What, twin.Advice);
         foreach (var finding in LayoutDiagnosis.Of(cluster)) yield return finding;
         foreach (var member in cluster.Members)
             if (member.Status is { } status)

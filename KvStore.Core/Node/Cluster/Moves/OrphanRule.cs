@@ -1,0 +1,29 @@
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Ring;
+
+namespace KvStore.Core.Node.Cluster.Moves;
+
+/// <summary>Decides whether a node keeps the data of a replica that is in no group. The function is pure.</summary>
+internal static class OrphanRule
+{
+    /// <param name="topology">It may be from before the node's absence. It then wants the partition here.</param>
+    /// <param name="group">A committed configuration without the replica.</param>
+    /// <param name="isAlive">A voter that is down replaces nothing, because its disk may be lost.</param>
+    public static bool Keeps(
+        Topology topology, ClusterMember self, PartitionId partition, RaftConfiguration group,
+        Func<NodeId, bool> isAlive)
+    {
+        var live = group.Voters.Select(voter => voter.Node).Where(node => node != self.Id && isAlive(node)).ToList();
+        NodeId[] wanted = [.. topology.ReplicasOf(partition)];
+        if (live.Count < 2 || (live.Count < Topology.ReplicasPerPartition && wanted.Contains(self.Id))) return true;
+        if (live.Exists(node => topology.Find(node)?.Zone == self.Zone)) return false;
+
+        var zones = wanted.Select(node => topology.Find(node)?.Zone).ToHashSet();
+        if (zones.Contains(self.Zone)) return true;
+
+        // The zone gets no replica for now. That is final only if three other zones get one, or the node leaves.
+        var lacksZones = ZoneRules.Count(topology.Members) && zones.Count < Topology.ReplicasPerPartition;
+        return !self.IsLeaving && (self.Absence.IsAbsent || lacksZones);
+    }
+}
