@@ -154,7 +154,7 @@ internal sealed class Survival
         var losses = _fatalNodes.Count == 0 ? AnyNode() : SomeNodes();
         if (!HasZones || ZonesNeedingRecovery.Count == 0) return $"{losses}.";
         var wholly = ZonesLosingPartitions.Count == 0 ? ""
-            : $" The loss of {AnyOf(ZonesLosingPartitions)} destroys all replicas of some partitions.";
+            : $" The loss of {AnyOf(ZonesLosingPartitions)} destroys all current replicas of some partitions.";
         return $"{losses}. The loss of {AnyOf(ZonesNeedingRecovery)} needs a forced recovery.{wholly}";
     }
 

@@ -70,7 +70,8 @@ internal sealed class OrphanStore(StorageEngine storage, IFileSystem files, stri
         {
             foreach (var (partition, _) in _files.Where(IsObsolete).OrderBy(file => file.Key))
             {
-                files.Delete(LogTail.PathOf(directory, partition));
+                var path = LogTail.PathOf(directory, partition);
+                if (files.FileExists(path)) files.Delete(path);
                 _files.TryRemove(partition, out _);
             }
 

@@ -43,7 +43,7 @@ internal sealed class SurvivalTests
         var members = topology.Members.Select(member => member with { Zone = member.Node <= 3 ? "a" : "b" });
         var survival = Survival.Planned(topology with { Members = [.. members] });
         survival.ZonesLosingPartitions.ShouldBe(["a"]);
-        survival.Sentence.ShouldEndWith("The loss of zone a destroys all replicas of some partitions.");
+        survival.Sentence.ShouldEndWith("The loss of zone a destroys all current replicas of some partitions.");
     }
 
     /// <summary>A node that is down may come back, so the loss of another zone would only wait for it.</summary>

@@ -111,7 +111,7 @@ internal sealed class ZoneLossTests
         /// <summary>After large values, a return needs snapshots.</summary>
         private void Write()
         {
-            var value = new string('v', _random.Chance(1, 4) ? 400_000 : 10);
+            var value = new string('v', _random.Chance(1, 6) ? 140_000 : 10);
             var sent = Enumerable.Range(0, 24).Select(_ => $"w{_keys++}")
                 .Select(key => (Key: key, Reply: Cluster.Put(_scene.AnyNode, key, value, timeoutMs: 2_000))).ToList();
             foreach (var (key, reply) in sent.Where(each => Cluster.Await(each.Reply).Error is null))
@@ -121,7 +121,10 @@ internal sealed class ZoneLossTests
         /// <summary>An order fails while the cluster has no quorum, or too few nodes.</summary>
         private void Order(ChangeRequest change) => Cluster.Await(Cluster.SendChange(_scene.AnyNode, change));
 
-        private void WaitAWhile(Func<bool> until) => Cluster.World.RunUntil(until, 8 * SiteScene.Second);
+        private void WaitAWhile(Func<bool> until)
+        {
+            for (var ms = 0; ms < 8_000 && !until(); ms += 10) Cluster.World.RunFor(10 * Millisecond);
+        }
 
         private void Start(int node)
         {

@@ -51,6 +51,9 @@ public sealed class EveryCallFailsTests
     public void New_life(int errno) => FailEverySite(Recordings.NewLife, errno, call => new DataResetWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]
+    public void Orphan(int errno) => FailEverySite(Recordings.Orphan, errno, call => new OrphanWork { FailingCall = call, Errno = errno });
+
+    [TestCase(Eio)]
     public void Inspection(int errno) => FailEverySite(Recordings.Inspection, errno, call => new InspectionWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]
@@ -102,10 +105,11 @@ public sealed class EveryCallFailsTests
     {
         public static readonly IReadOnlyList<string> SmallFiles = FreshContext.Record<SmallFileWork>();
         public static readonly IReadOnlyList<string> NewLife = FreshContext.Record<DataResetWork>();
+        public static readonly IReadOnlyList<string> Orphan = FreshContext.Record<OrphanWork>();
         public static readonly IReadOnlyList<string> Inspection = FreshContext.Record<InspectionWork>();
         public static readonly IReadOnlyList<string> Engine = FreshContext.Record<EngineWork>();
         public static readonly IReadOnlyList<string> Wal = FreshContext.Record<WalWork>();
 
-        public static IEnumerable<IReadOnlyList<string>> All => [SmallFiles, NewLife, Inspection, Engine, Wal];
+        public static IEnumerable<IReadOnlyList<string>> All => [SmallFiles, NewLife, Orphan, Inspection, Engine, Wal];
     }
 }
