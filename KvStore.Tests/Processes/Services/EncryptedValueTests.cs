@@ -117,6 +117,31 @@ internal sealed class EncryptedValueTests : ServiceFixture
     }
 
     [Test]
+    public void A_variable_lacks_the_suffix_of_its_age_file()
+    {
+        var result = Script("""
+            show() { kvctl exec --env $KEY/ --age-identity own "$@" -- sh -c 'echo "$A|$A_AGE|$MAX"'; }
+            echo one | age -e -i own | put A.age
+            show
+            printf 7 | put max.age
+            show --map-names
+            printf two | put A
+            show --map-names
+            show
+            """);
+        (result.ExitCode, result.Out).ShouldBe((5, "one||\none|one|\ntwo|one|\n"));
+        result.Error.ShouldContain("/A.age': it would be A");
+    }
+
+    [Test]
+    public void Exec_names_the_ciphertext_of_another_tool()
+    {
+        var result = Script("printf 'ENC[AES256_GCM,data:YWJj]' | put A; kvctl exec --env $KEY/ --age-identity own -- printenv A");
+        result.Out.ShouldStartWith("ENC[");
+        result.Error.ShouldContain("A is encrypted with sops, and stays so");
+    }
+
+    [Test]
     public void Without_an_identity_exec_warns()
     {
         var result = Script("echo one | age -a -e -i own | put A; kvctl exec --env $KEY/ -- printenv A");

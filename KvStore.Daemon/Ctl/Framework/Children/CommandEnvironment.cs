@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -84,8 +85,16 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
             var record = stored;
             if (AgeIdentity.IsEncrypted(stored.Value.Span))
             {
-                record = stored with { Value = await DecryptAsync(name, stored, cancellation) };
-                encrypted[stored.Value] = record.Value;
+                if (!encrypted.TryGetValue(stored.Value, out var clear) || Identity is null)
+                    encrypted[stored.Value] = clear = await DecryptAsync(name, stored, cancellation);
+                record = stored with { Value = clear };
+            }
+            else if (ForeignCiphertext.Of(stored.Value.Span) is { } foreign)
+            {
+                // The command may decrypt it itself.
+                if (!_encrypted.ContainsKey(stored.Value))
+                    Warn?.Invoke($"{name} is encrypted with {foreign.Tool}, and stays so: kvctl decrypts only age");
+                encrypted[stored.Value] = stored.Value;
             }
 
             VariableNames.CheckValue(record);
@@ -113,7 +122,7 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
         var (named, total) = (new SortedDictionary<string, ScanRecord>(StringComparer.Ordinal), 0);
         foreach (var (prefix, ofPrefix) in prefixes.Zip(records))
         {
-            var names = new VariableNames(prefix, mapsNames);
+            var names = new VariableNames(prefix, mapsNames) { Decrypts = Identity is not null };
             foreach (var record in ofPrefix)
             {
                 if (names.AddName(record) is not { } name) continue;
@@ -124,6 +133,9 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
                     record, $"with it, the variables have more than {MaxBytes >> 20} MiB",
                     "use a prefix that holds only variables");
             }
+
+            foreach (var record in ofPrefix)
+                if (names.SecondNameOf(record) is { } second && !IsReserved(second)) named[second] = record;
         }
 
         return RefusalOfReserved(named.Keys.Except(allowed)) is { } refusal ? throw refusal : named;

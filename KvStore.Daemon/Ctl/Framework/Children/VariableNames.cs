@@ -14,6 +14,11 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
 {
     private readonly Dictionary<string, string> _unmapped = [];
 
+    /// <summary>Whether the values get decrypted, so that the key NAME.age stands for NAME.</summary>
+    public bool Decrypts { get; init; }
+
+    private static ReadOnlySpan<byte> AgeSuffix => ".age"u8;
+
     public static Option<bool> MapOption() => Parameters.Flag(
         "--map-names", "write variable names in upper case, with _ for punctuation: db-host becomes DB_HOST");
 
@@ -51,22 +56,33 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
     {
         if (IsFolder(record, prefix)) return null;
         var rest = Encoding.UTF8.GetString(record.Key.Span[prefix.Length..]);
-        var name = maps ? Mapped(rest) : rest;
+        var name = maps ? Mapped(rest) : StemOf(record) ?? rest;
         var lacksSlash = rest.StartsWith('/') && prefix is not [.., (byte)'/'];
         if (lacksSlash || !EnvironmentSyntax.IsName(name))
         {
             const string Reason = "what follows the prefix is no variable name, "
                 + "which has ASCII letters, digits and _, and no digit first";
             var advice = lacksSlash ? "end the prefix with /"
+                : !Decrypts && IsAgeFile(record) ? $"give {AgeIdentity.OptionName} to 'kvctl exec', or rename the key"
                 : EnvironmentSyntax.IsName(Mapped(rest)) ? $"give --map-names to call it {Mapped(rest)}, or rename it"
                 : "rename or delete the key, or use another prefix";
             throw Refusal(record, Reason, advice);
         }
 
-        if (maps && !_unmapped.TryAdd(name, rest))
+        if ((maps || Decrypts) && !_unmapped.TryAdd(name, rest))
             throw Refusal(record, $"it would be {name}, and so would '{_unmapped[name]}'", "delete one of the keys");
         return name;
     }
+
+    /// <summary>--map-names calls the key NAME.age NAME_AGE. It also is NAME, unless an added key has that name.</summary>
+    public string? SecondNameOf(in ScanRecord record) =>
+        maps && StemOf(record) is { Length: > 0 } stem && !_unmapped.ContainsKey(Mapped(stem)) ? Mapped(stem) : null;
+
+    private bool IsAgeFile(in ScanRecord record) =>
+        record.Key.Span[prefix.Length..].EndsWith(AgeSuffix) && AgeIdentity.IsEncrypted(record.Value.Span);
+
+    private string? StemOf(in ScanRecord record) =>
+        Decrypts && IsAgeFile(record) ? Encoding.UTF8.GetString(record.Key.Span[prefix.Length..^AgeSuffix.Length]) : null;
 
     private static string Mapped(string name) => string.Concat(name.Select(letter =>
         char.IsAsciiLetterOrDigit(letter) ? char.ToUpperInvariant(letter)
