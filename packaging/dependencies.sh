@@ -94,7 +94,7 @@ need_slow_test_tools() {
   need_or_skip need_current_rclone
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
-  for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget; do
+  for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget ssh-keygen:openssh-client; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
   for tool in hatchling pip fastapi uvicorn gevent; do need_or_skip need_python_module "$tool"; done

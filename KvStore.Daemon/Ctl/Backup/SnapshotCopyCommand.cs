@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text;
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
@@ -44,6 +45,12 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
     {
         var directory = SnapshotPath.Of(parse.GetRequiredValue(_directory));
         var (remote, keep, tracks) = (parse.GetRequiredValue(_remote), parse.GetValue(_keep), parse.GetValue(_track));
+        if (tracks && IsUnitsKeepIgnored(context))
+        {
+            context.Say($"warning: systemd ignores the line with REMOTE_KEEP in {VariablesFile}, so nothing is deleted");
+            keep = null;
+        }
+
         if (tracks) ServiceUser.AssumeFor(directory);
         var state = (tracks ? CopyState.Read(directory) : null) ?? CopyState.Empty;
         if (state.Remote != remote) state = CopyState.Empty with { Remote = remote };
@@ -80,6 +87,28 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
         var state = CopyState.Read(directory) ?? CopyState.Empty;
         (state with { HasFailed = true }).Write(directory, warn);
     }
+
+    /// <summary>Whether a file means to set REMOTE_KEEP in a way that systemd ignores, such as with "export".</summary>
+    public static bool IgnoresKeep(string variables) =>
+        KeepAssignment().Matches(variables) is [.., var last] && last.Groups[1].Value.Trim() != "REMOTE_KEEP";
+
+    /// <summary>The unit then passes its default, which may delete snapshots that the operator wants to keep.</summary>
+    private static bool IsUnitsKeepIgnored(CtlContext context)
+    {
+        try
+        {
+            return context.Streams.Environment("REMOTE_KEEP") is not null
+                && IgnoresKeep(Encoding.UTF8.GetString(File.ReadAllBytes(VariablesFile)));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The file is optional, and may be for root only.
+            return false;
+        }
+    }
+
+    [GeneratedRegex(@"^([^#;=\n]*\bREMOTE_KEEP\b[^=\n]*)", RegexOptions.Multiline | RegexOptions.IgnoreCase)]
+    private static partial Regex KeepAssignment();
 
     /// <summary>A comment, a second statement, a substitution, or what follows a quote that is not closed.</summary>
     [GeneratedRegex(@"\s(#|;|//)|[#;]\s|[;\s]$|[;\s][A-Z_]+=|\$[{(A-Z]|[`\n]")]

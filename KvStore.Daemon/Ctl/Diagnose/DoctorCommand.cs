@@ -52,7 +52,9 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             ? $"{seen} and this host are healthy"
             : $"{seen} are healthy. This host was not checked, because kvd is not installed here";
         context.Print(DoctorDocument.Json(findings), DoctorDocument.Text(findings, summary));
-        return findings.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+
+        // Another program may copy the backups, so that finding alone fails no script.
+        return findings.TrueForAll(finding => finding == BackupDiagnosis.NoCopy) ? ExitCode.Done : ExitCode.Partial;
     }
 
     private static async Task<bool> LacksHistoryAsync(KvClient client, TopologyReply topology, CancellationToken cancellation)

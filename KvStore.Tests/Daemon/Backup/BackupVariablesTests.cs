@@ -1,5 +1,6 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Backup;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
@@ -10,6 +11,15 @@ namespace KvStore.Tests.Daemon.Backup;
 /// <summary>Slips in /etc/default/kvd-snapshot.</summary>
 internal sealed class BackupVariablesTests
 {
+    [TestCase("REMOTE=vault:\nexport REMOTE_KEEP=365\n", true)]
+    [TestCase("remote_keep=365\n", true)]
+    [TestCase("REMOTE_KEEP: 365\n", true)]
+    [TestCase("\uFEFFREMOTE_KEEP=365\n", true)]
+    [TestCase("export REMOTE_KEEP=365\n  REMOTE_KEEP = 365\r\n", false)]
+    [TestCase("# export REMOTE_KEEP=365\nREMOTE=vault:REMOTE_KEEP\n", false)]
+    public void A_retention_that_systemd_ignores_is_recognised(string text, bool isIgnored) =>
+        SnapshotCopyCommand.IgnoresKeep(text).ShouldBe(isIgnored);
+
     [TestCase("30 # days", "vault:", "not a whole number")]
     [TestCase("", "vault:", "--keep")]
     [TestCase("-1", "vault:", "--keep")]

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.RegularExpressions;
 
 namespace KvStore.Daemon.Ctl.Framework.Secrets;
@@ -10,6 +11,8 @@ internal static partial class SecretSetting
 {
     private const RegexOptions Spaced = RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture;
 
+    private static readonly SearchValues<char> s_proseOrCode = SearchValues.Create(@" \()[]");
+
     public static bool IsPlain(string name, string value)
     {
         if (IsHarmless(name, value)) return false;
@@ -18,7 +21,7 @@ internal static partial class SecretSetting
         if (name.Any(char.IsLower) && LabelOrCode().IsMatch(value)) return false;
         var words = WordsOf(name);
         if (CertainName().IsMatch(words)) return true;
-        if (value.AsSpan().ContainsAny(@" \()[]")) return false;
+        if (value.AsSpan().ContainsAny(s_proseOrCode)) return false;
         if (LikelyName().IsMatch(words) && value.Length >= 6 && !Identifier().IsMatch(value)) return true;
         return VagueName().IsMatch(words) && value.Length >= 10 && Generated().IsMatch(value);
     }

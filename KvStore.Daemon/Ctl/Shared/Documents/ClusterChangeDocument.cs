@@ -73,5 +73,5 @@ internal static class ClusterChangeDocument
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "The effect of a cluster change, or of its dry run.",
-        new Field("changed", Shape.Flag, "only from 'token revoke': false if --if-present found no such token"));
+        new Field("changed", Shape.Flag, "only from 'token revoke' and 'snapshot restore --only-token': whether a token has changed"));
 }
