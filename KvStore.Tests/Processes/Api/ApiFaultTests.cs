@@ -67,20 +67,21 @@ internal sealed class ApiFaultTests
     public async Task A_lock_that_is_granted_while_its_waiter_leaves_is_released()
     {
         using var cluster = new KvdCluster(ClusterOptions.Api);
-        using var api = cluster.Client();
-        var key = "";
-        await Eventually.HoldsAsync(async () =>
-            (await api.SendAsync($"DELETE /v1/keys/{key = $"{Guid.NewGuid()}"}")).Expect(200)["primary"] == "n1");
-        var lease = (await api.SendAsync($"POST /v1/locks/{key}?ttl=1h")).Expect(200)["lease"];
+        const string key = "job";
+        var name = KvdCluster.Retry(() => cluster.Endpoints, "put", "{job}other", "v", "--json").Json.GetProperty("primary");
+        var primary = cluster[name.GetString()!];
+        var followers = cluster.Nodes.Where(node => node != primary).ToList();
+        using var api = new ApiClient($"http://127.0.0.1:{primary.ApiPort}");
+        var lease = (await api.SendAsync($"POST /v1/locks/{key}?ttl=1h&timeout=1m")).Expect(200)["lease"];
         var wait = $"POST /v1/locks/{key}?ttl=1h&wait=2s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n";
         using (await api.BeginAsync(wait))
         {
             await cluster.AwaitWatchersAsync(any: true);
-            foreach (var node in cluster.Nodes[1..]) node.Signal(BackgroundProcess.SigStop);
+            foreach (var node in followers) node.Signal(BackgroundProcess.SigStop);
             (await api.SendAsync($"DELETE /v1/locks/{key}?lease={lease}&timeout=2500ms")).Expect(504);
         }
 
-        foreach (var node in cluster.Nodes[1..]) node.Signal(BackgroundProcess.SigCont);
+        foreach (var node in followers) node.Signal(BackgroundProcess.SigCont);
         await api.SendAsync($"DELETE /v1/locks/{key}?lease={lease}&timeout=1m");
         await Eventually.HoldsAsync(async () => (await api.SendAsync($"POST /v1/locks/{key}")).Status == 200);
     }
