@@ -13,6 +13,12 @@ internal sealed class FreeSpace : IWorkItem, IDisposable
     /// <summary>The interval near the reserve, because a fast disk can fill all of it in a second.</summary>
     private const long ShortIntervalNs = 100_000_000;
 
+    /// <summary>
+    /// After this many checks in a row, a smaller margin ends the shortage. Otherwise a disk that has never had the larger
+    /// one would stay full for ever, once a compaction has used a part of the reserve for a moment.
+    /// </summary>
+    private const int SteadyChecks = 20;
+
     private readonly IFileSystem _fs;
     private readonly string _directory;
     private readonly long _reserve;
@@ -25,6 +31,7 @@ internal sealed class FreeSpace : IWorkItem, IDisposable
     private IDisposable? _timer;
     private bool _isClosed;
     private long _freeBytes;
+    private int _steadyChecks;
     private volatile bool _isShort;
 
     /// <param name="awaitedBytes">How much space a refused caller waits for. 0 if none waits. With less, the caller would only be refused again.</param>
@@ -133,7 +140,9 @@ internal sealed class FreeSpace : IWorkItem, IDisposable
     {
         lock (_lock)
         {
-            if (free < WantedBytes) return false;
+            _steadyChecks = free >= Math.Max(_reserve + (_reserve / 16), _awaitedBytes()) ? _steadyChecks + 1 : 0;
+            if (free < WantedBytes && _steadyChecks < SteadyChecks) return false;
+            _steadyChecks = 0;
             _isShort = false;
             return true;
         }

@@ -159,6 +159,22 @@ public sealed class EngineFaultTests
         ballast.Dispose();
     }
 
+    [TestCase(8, WritePressure.None)]
+    [TestCase(32, WritePressure.DiskFull)]
+    public void A_moment_below_the_reserve_ends_when_a_small_margin_has_lasted(int marginDivisor, WritePressure expected)
+    {
+        const int Reserve = 2 << 20;
+        var disk = new SimDisk(1) { CapacityBytes = 8 << 20 };
+        using var sim = new SimEngine(1, disk, new StorageOptions { ReservedSpaceBytes = Reserve });
+        disk.CapacityBytes = disk.UsedBytes + Reserve - 1;
+        LookAgain(sim);
+        disk.CapacityBytes += Reserve / marginDivisor;
+        for (var second = 0; second < 5; second++) LookAgain(sim);
+        sim.Engine.Pressure.ShouldBe(WritePressure.DiskFull);
+        for (var second = 0; second < 20; second++) LookAgain(sim);
+        sim.Engine.Pressure.ShouldBe(expected);
+    }
+
     /// <summary>The free space is above the reserve but less than the flush needs. The flush waits, and no later write will wake it.</summary>
     [Test]
     public void A_flush_larger_than_the_reserve_is_done_when_there_is_space_for_it()
