@@ -93,7 +93,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         _watermarks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
         _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _watermarks, seams.Random.Fork());
         _health = new HealthReporter(
-            _context, identity, _replicaMap, _wal, _heartbeats, _watermarks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report);
+            _context, identity, _replicaMap, _wal, _heartbeats, _watermarks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report,
+            _orphans);
         _gcHorizons = new GcHorizonAdvancer(_context, _replicaMap, _heartbeats);
         _scrubber = new Scrubber(_context, _replicaMap, IsAlive, seams.Random.Fork());
         Coordinator = new Coordinator(_context, identity.Starts, _replicaMap, _heartbeats, _health, _scrubber, _gcHorizons);

@@ -41,7 +41,7 @@ public sealed record ClusterView
     /// <summary>The partitions that no node claims to lead. It is not known where their data is.</summary>
     public IReadOnlySet<PartitionId> WithoutPrimary { get; init; } = new HashSet<PartitionId>();
 
-    /// <summary>The members that say that they hold no replica, and no write that only they have.</summary>
+    /// <summary>The members that say that they hold no replica, not even a stale one, and no write that only they have.</summary>
     public IReadOnlyCollection<NodeId> Empty { get; init; } = [];
 
     /// <summary>The feature levels that the members' programs have.</summary>
@@ -95,7 +95,8 @@ public sealed record ClusterView
                 .ToDictionary(move => move.Key, move => (NodeId[][])[Nodes(move.Value.Voters), Nodes(move.Value.VotersOutgoing)]),
             IsCurrent = reports.All(report => report.TopologyVersion >= topology.Version),
             Unreported = all.Where(i => !led.Contains(i)).Select(i => new PartitionId((ushort)i)).ToHashSet(),
-            Empty = [.. reports.Where(report => report is { Replicas: 0, DetachedWrites: 0 }).Select(report => new NodeId(report.Node))],
+            Empty = [.. reports.Where(report => report is { Replicas: 0, StaleReplicas: 0, DetachedWrites: 0 })
+                .Select(report => new NodeId(report.Node))],
             Levels = reports.DistinctBy(report => report.Node).ToDictionary(report => new NodeId(report.Node), report => report.FeatureLevel),
             AwaitRestart = [.. reports.Where(report => report.AwaitsRestart).Select(report => new NodeId(report.Node))],
             ReplicaBytes = (long)(reports.Sum(report => (double)report.DataBytes) / Math.Max(1, reports.Sum(report => report.Replicas))),

@@ -19,7 +19,8 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
         // A member that does not have the topology yet cannot say what is left.
         var left = reports.Exists(report => report.TopologyVersion < operation.Id) ? operation.Replicas : moves.Sum(move => LeftOf(move, cluster.Topology));
         var done = operation.Replicas == 0 ? (moves.Count == 0 ? 1 : 0) : Math.Clamp(1 - (left / operation.Replicas), 0, 1);
-        return new OperationProgress(operation, done, [.. BlockedReasons(moves, cluster).Concat(Absentees(operation, moves, cluster)).Distinct()]);
+        var reasons = BlockedReasons(moves, cluster).Concat(Absentees(operation, moves, cluster));
+        return new OperationProgress(operation, done, [.. reasons.Concat(StaleHolders(operation, cluster)).Distinct()]);
     }
 
     /// <summary>Returns how many replicas of a partition are still to be transferred. A partial transfer counts as a fraction.</summary>
@@ -37,6 +38,15 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
             .Where(member => operation.IsAbout(member.Member.Node) && !IsGivenUp(member.Member.Node, cluster))
             .Select(member => $"{member.Member.Name} is {(member.State == HealthState.Down ? "down" : "cut off")}, "
                 + $"and may have fast writes that the others lack (to stop waiting: {Remedy.Leave(member.Member.Name)})");
+
+    /// <summary>Names a leaving node that stays a member, because a forced recovery could not use its data otherwise.</summary>
+    private static IEnumerable<string> StaleHolders(ClusterOperation operation, ClusterHealth cluster) =>
+        from health in cluster.Members
+        let member = health.Member
+        where member.State == MemberState.Leaving && operation.IsAbout(member.Node)
+        where health.Status is { Replicas: 0, StaleReplicas: > 0 }
+        select $"{member.Name} keeps stale replicas until its zone has current ones "
+            + $"(to give them up, stop kvd there, and run {Remedy.Leave(member.Name)})";
 
     /// <summary>The primary of partition 0 ends operations, so its view decides whether the cluster waits.</summary>
     private static bool IsGivenUp(ushort node, ClusterHealth cluster) =>

@@ -59,7 +59,7 @@ public enum NodeState : byte
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
 /// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
-/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>, string its setting node.zone
+/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -194,6 +194,9 @@ public sealed partial record StatusReply
     /// <summary>Its setting node.zone, which may differ from <see cref="Zone"/>.</summary>
     internal string ConfiguredZone { get; init; } = "";
 
+    /// <summary>How many removed replicas it keeps until current ones replace them.</summary>
+    internal uint StaleReplicas { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -253,6 +256,7 @@ public sealed partial record StatusReply
         writer.List(RepairNotes, RepairNote.Encode);
         CopyReport.Encode(ref writer, Backup.Copy);
         writer.String(ConfiguredZone);
+        writer.UInt32(StaleReplicas);
         writer.Complete();
     }
 
@@ -315,6 +319,7 @@ public sealed partial record StatusReply
         {
             Backup = status.Backup with { Copy = CopyReport.Decode(ref reader) },
             ConfiguredZone = reader.ReadString(),
+            StaleReplicas = reader.ReadUInt32(),
         };
     }
 }

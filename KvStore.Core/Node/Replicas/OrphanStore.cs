@@ -44,6 +44,9 @@ internal sealed class OrphanStore(StorageEngine storage, IFileSystem files, stri
     /// <summary>Whether a replica is about to become an orphan. Any thread.</summary>
     public bool IsPending(PartitionId partition) => _pending.ContainsKey(partition);
 
+    /// <summary>Whether any entry of a partition is kept outside an open replica. Any thread.</summary>
+    public bool HasData(PartitionId partition) => storage.Find(partition) is { } store && EndOf(store)?.Index > LogIndex.Zero;
+
     /// <summary>Returns the newest entry that is kept outside an open replica, or null. Any thread.</summary>
     public LogEnd? EndOf(PartitionStore store)
     {

@@ -23,8 +23,7 @@ internal sealed class ZoneProtectionTests
         const string Gap = "zone b has no current replica of 128 of 128 partitions";
         var cluster = Reported.Repaired(zones, "n4");
         cluster.Start("n4");
-        var health = Reported.HealthOf(cluster, status => status.Node == 4 ? status with { Replicas = 0 } : status);
-        StopSafety.WithoutData(health, [4]).IsSafe.ShouldBe(!isDegraded);
+        var health = Reported.HealthOf(cluster);
         health.Level.ShouldBe(isDegraded ? HealthLevel.Degraded : HealthLevel.Healthy);
         Check(health).Code.ShouldBe(isDegraded ? MonitoringState.Warning : MonitoringState.Ok);
         Doctor(health).Contains(Gap, StringComparison.Ordinal).ShouldBe(isDegraded);

@@ -52,6 +52,7 @@ internal static class RandomStatus
         Sizes = RandomList(r, 3, m => new PartitionSize(U16(m), U64(m), U64(m))),
         RepairNotes = RandomList(r, 3, m => new RepairNote(U16(m), Text(m), U16(m) % 2 == 0)),
         ConfiguredZone = Text(r),
+        StaleReplicas = U16(r),
         FreeBytes = U64(r),
         ReserveBytes = U64(r),
         Differing = RandomList(r, 3, U16),

@@ -52,6 +52,42 @@ internal sealed class StaleReplicaTests
         scene.Await(() => cluster[4].Storage.Partitions.Count == 0 && !HasTails(cluster, 4));
     }
 
+    [Test]
+    public void A_node_with_the_only_copies_of_its_zone_leaves_when_the_zone_has_others()
+    {
+        using var scene = new SiteScene("aaabb", preferred: ["a"]);
+        var cluster = scene.Cluster;
+        Repair(scene, 4);
+        cluster.Crash(5);
+        scene.AwaitRepairOf("4 5");
+        scene.Change(new ChangeRequest.Pause());
+        cluster.Restart(4);
+        scene.Pass(5);
+        StopSafety.WithoutData(cluster[1].Health!, [4]).Unsaved!.ShouldHaveSingleItem().ShouldContain("the only copies");
+        var held = cluster[4].Storage.Partitions.Count;
+        var leave = scene.Change(new ChangeRequest.Leave("sim4")).Operation!;
+        scene.Change(new ChangeRequest.Resume());
+        scene.Pass(10);
+        cluster[4].Storage.Partitions.Count.ShouldBe(held);
+        OperationProgress.Of(leave, cluster[1].Health!).WaitsFor.ShouldHaveSingleItem().ShouldStartWith("sim4 keeps stale");
+
+        cluster.Restart(5);
+        scene.Await(() => !cluster.IsMember(4));
+        cluster[5].Replicas.Count(replica => replica.Raft.Configuration.IsVoter(replica.Raft.Self)).ShouldBe(16);
+    }
+
+    [Test]
+    public void An_operator_may_end_a_zone_that_has_only_stale_replicas()
+    {
+        using var scene = new SiteScene("aaab");
+        Repair(scene, 4);
+        scene.Change(new ChangeRequest.Pause());
+        scene.Cluster.Restart(4);
+        scene.Pass(5);
+        scene.Change(new ChangeRequest.Leave("sim4")).Warnings.ShouldHaveSingleItem().ShouldStartWith("This ends the zone b");
+        scene.Await(() => !scene.Cluster.IsMember(4));
+    }
+
     /// <summary>The primary is cut off, so no other node gets its last entries, and other ones take their indexes.</summary>
     [Test]
     public void The_next_replica_does_not_inherit_uncommitted_entries()

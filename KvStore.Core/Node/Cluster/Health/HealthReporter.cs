@@ -24,7 +24,7 @@ internal sealed record MoveReport(ulong TopologyVersion, PartitionMove[] Moves);
 /// </summary>
 internal sealed class HealthReporter(
     NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks watermarks,
-    Func<TopologyReply> topology, Func<MoveReport> moves)
+    Func<TopologyReply> topology, Func<MoveReport> moves, OrphanStore orphans)
 {
     /// <summary>A replica counts as up to date if its data is not older than this.</summary>
     private const long FreshMs = 1_000;
@@ -111,6 +111,7 @@ internal sealed class HealthReporter(
             UptimeMs = (ulong)(heartbeats.UpNs / 1_000_000),
             PartitionCount = (uint)topology.PartitionCount,
             Replicas = (uint)(replicaMap.All.Length + replicaMap.Closing),
+            StaleReplicas = (uint)topology.Partitions.Count(id => replicaMap.Find(id) is null && orphans.HasData(id)),
             DataBytes = (ulong)storage.DataBytes,
             WalBytes = (ulong)wal.SizeBytes,
             FsyncP95Us = (uint)Math.Min(wal.PendingSyncNs(context.NowNs) / 1000, uint.MaxValue),

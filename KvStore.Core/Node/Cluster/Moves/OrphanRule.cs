@@ -22,8 +22,10 @@ internal static class OrphanRule
         var zones = wanted.Select(node => topology.Find(node)?.Zone).ToHashSet();
         if (zones.Contains(self.Zone)) return true;
 
-        // The zone gets no replica for now. That is final only if three other zones get one, or the node leaves.
+        // The zone gets no replica for now. That is final only if three other zones get one, or no node returns to it.
         var lacksZones = ZoneRules.Count(topology.Members) && zones.Count < Topology.ReplicasPerPartition;
-        return !self.IsLeaving && (self.Absence.IsAbsent || lacksZones);
+        if (!self.IsLeaving) return self.Absence.IsAbsent || lacksZones;
+        return lacksZones
+            && topology.Members.Any(other => other is { Absence.IsAbsent: true, IsLeaving: false } && other.Zone == self.Zone);
     }
 }
