@@ -56,9 +56,6 @@ public sealed record ClusterView
     /// <summary>How large one replica of each partition is. A partition is missing if no primary of a recent release reports it.</summary>
     internal IReadOnlyDictionary<PartitionId, long> Sizes { get; init; } = new Dictionary<PartitionId, long>();
 
-    /// <summary>See <see cref="PartitionSize.MinBytes"/>. A partition is missing if that is unknown.</summary>
-    internal IReadOnlyDictionary<PartitionId, long> MinSizes { get; init; } = new Dictionary<PartitionId, long>();
-
     /// <summary>The free disk space of each member above its reserve, if that is known.</summary>
     internal IReadOnlyDictionary<NodeId, long> SpareBytes { get; init; } = new Dictionary<NodeId, long>();
 
@@ -102,8 +99,6 @@ public sealed record ClusterView
             ReplicaBytes = (long)(reports.Sum(report => (double)report.DataBytes) / Math.Max(1, reports.Sum(report => report.Replicas))),
             Sizes = reports.SelectMany(report => report.Sizes).DistinctBy(size => size.Partition)
                 .ToDictionary(size => new PartitionId(size.Partition), size => (long)size.Bytes),
-            MinSizes = reports.SelectMany(report => report.Sizes).Where(size => size.MinBytes > 0).DistinctBy(size => size.Partition)
-                .ToDictionary(size => new PartitionId(size.Partition), size => (long)size.MinBytes),
             DataBytes = reports.DistinctBy(report => report.Node)
                 .ToDictionary(report => new NodeId(report.Node), report => (long)report.DataBytes),
             SpareBytes = reports.Where(report => report.ReserveBytes > 0).DistinctBy(report => report.Node)
@@ -114,8 +109,6 @@ public sealed record ClusterView
     }
 
     internal long BytesOf(PartitionId partition) => Sizes.GetValueOrDefault(partition, ReplicaBytes);
-
-    internal long MinBytesOf(PartitionId partition) => MinSizes.GetValueOrDefault(partition, BytesOf(partition));
 
     public bool IsUp(NodeId node) => !node.IsNone && !Down.Contains(node);
 

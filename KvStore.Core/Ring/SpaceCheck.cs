@@ -10,21 +10,18 @@ internal static class SpaceCheck
     private const int SpaceFactor = 2;
 
     /// <summary>Returns the nodes whose disks are too small, each with a sentence without the full stop.</summary>
-    /// <param name="isReturn">
-    /// The nodes had such shares before, so it is enough that these may fit. The receiver of each snapshot checks again.
-    /// </param>
+    /// <param name="isReturn">The nodes had such shares before, so it is enough that these fit.</param>
     public static IEnumerable<(NodeId Node, string Reason)> Shortages(
         Topology before, Placement wanted, ClusterView view, bool isReturn = false)
     {
-        foreach (var partitions in wanted.Moved(view.Held(before)).GroupBy(move => move.Node, move => move.Partition))
+        foreach (var (node, received) in BytesReceived(before, wanted, view))
         {
-            var (node, received) = (partitions.Key, partitions.Sum(view.BytesOf));
             if (received == 0 || !view.SpareBytes.TryGetValue(node, out var spare)) continue;
             var isAbsent = before.Find(node) is { Absence.IsAbsent: true };
             var room = spare + (isAbsent ? StaleBytes(before, node, view) : 0);
-            var needed = isReturn || isAbsent ? partitions.Sum(view.MinBytesOf) : received * SpaceFactor;
+            var needed = isReturn || isAbsent ? received : received * SpaceFactor;
             if (needed <= room) continue;
-            var margin = needed <= received ? "" : $", but should have {Bytes(needed)}";
+            var margin = needed == received ? "" : $", but should have {Bytes(needed)}";
             yield return (node, $"{before.NameOf(node)} would receive {Bytes(received)}, "
                 + $"and has only {Bytes(room)} of disk space to spare{margin}");
         }

@@ -238,17 +238,13 @@ public sealed class PartitionStore : IRecordWriter
     public void Report(Io.CorruptionException corruption) => _engine.OnCorruption(corruption, Id);
 
     /// <summary>About how many bytes the records in memory and in tables take. It reads no disk. Any thread.</summary>
-    public long EstimateBytes() => EstimateSize().Bytes;
-
-    /// <summary>The same, and how few bytes are left if all other records overwrite those of the largest sorted run.</summary>
-    internal (long Bytes, long MinBytes) EstimateSize()
+    public long EstimateBytes()
     {
         var view = AcquireView();
         try
         {
             var inMemory = view.Active.RecordBytes + view.Frozen.Sum(table => table.RecordBytes);
-            var totals = view.Tables.Totals(_engine);
-            return (inMemory + totals.Of(Id, view.Generation), totals.LargestRunOf(Id, view.Generation));
+            return inMemory + view.Tables.Totals(_engine).Of(Id, view.Generation);
         }
         finally
         {

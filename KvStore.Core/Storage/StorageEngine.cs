@@ -319,7 +319,8 @@ public sealed class StorageEngine : IDisposable
     }
 
     /// <summary>
-    /// Rewrites the tables that have any data of dropped or replaced partitions. Does not wait. Any thread.
+    /// Rewrites the tables that have any data of dropped or replaced partitions, and merges level 0. Does not wait.
+    /// Any thread.
     /// </summary>
     internal void ReclaimDeadData()
     {

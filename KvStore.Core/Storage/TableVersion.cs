@@ -39,7 +39,7 @@ internal sealed class TableVersion
 
     /// <summary>The tables are added up only when one has changed. Any thread.</summary>
     public PartitionTotals Totals(StorageEngine engine) =>
-        _totals is { IsOutdated: false } known ? known : _totals = new PartitionTotals(this, engine.CountBetween);
+        _totals is { IsOutdated: false } known ? known : _totals = new PartitionTotals(Tables, engine.CountBetween);
 
     /// <summary>The same without the tables that hold nothing of one generation between two keys (both inclusive). While the caller owns a reference.</summary>
     public TableVersion Within(byte[] smallest, byte[] largest) => new([.. Enumerable.Range(0, LevelCount).Select(level => Holding(level, smallest, largest))]);

@@ -138,15 +138,18 @@ internal sealed class StaleReplicaTests
     [Test]
     public void A_refused_return_is_degraded_without_a_break_and_begins_when_there_is_space()
     {
-        using var scene = new SiteScene("----");
+        var options = SimCluster.SmallOptions with { DeadNodeTimeoutMs = SiteScene.TimeoutMs, MemTableBytes = 32 << 20 };
+        using var scene = new SiteScene("----", options: options);
         var cluster = scene.Cluster;
         Repair(scene, 4);
-        Fill(scene, 400_000);
+
+        // The node has space for each of these tables, but not for all.
+        foreach (var suffix in (string[])["a", "b", "c"]) Fill(scene, 300_000, suffix);
         cluster.Restart(4);
         scene.Pass(1);
-        LeaveSpare(cluster, 4, 1_500_000);
+        LeaveSpare(cluster, 4, 7_000_000);
         scene.Pass(10);
-        cluster.World.RunUntil(() => cluster[2].Health!.Level != HealthLevel.Degraded, 70 * SiteScene.Second)
+        cluster.World.RunUntil(() => cluster[2].Health!.Level != HealthLevel.Degraded, 35 * SiteScene.Second)
             .ShouldBeFalse(cluster.Told);
         scene.Notes.ShouldHaveSingleItem().ShouldStartWith("Its return is refused, because sim4 would receive");
 
@@ -218,10 +221,10 @@ internal sealed class StaleReplicaTests
         cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes + cluster[node].Storage.ReservedSpaceBytes + bytes;
 
     /// <summary>Gives each partition a value that cannot be compressed, and flushes it.</summary>
-    private static void Fill(SiteScene scene, int bytes)
+    private static void Fill(SiteScene scene, int bytes, string suffix = "")
     {
         var value = new Random(1).GetString("abcdefghijklmnopqrstuvwxyz", bytes);
-        foreach (var key in scene.Keys) scene.Cluster.BodyOf(scene.Cluster.Put(1, key, value));
+        foreach (var key in scene.Keys) scene.Cluster.BodyOf(scene.Cluster.Put(1, $"{{{key}}}{suffix}", value));
         scene.Pass(1);
         foreach (var node in scene.Cluster.Running) node.Storage.RequestFlush();
         scene.Pass(4);

@@ -233,11 +233,7 @@ internal sealed class HealthReporter(
         return _health?.IsFullyReplicated(partition.Value) != true || _health.Topology.Version != context.Topology.Version;
     }
 
-    private static PartitionSize SizeOf(LocalReplica held)
-    {
-        var (bytes, minBytes) = held.Store.EstimateSize();
-        return new(held.Id.Value, (ulong)bytes, (ulong)minBytes);
-    }
+    private static PartitionSize SizeOf(LocalReplica held) => new(held.Id.Value, (ulong)held.Store.EstimateBytes());
 
     private UsageReport Usage()
     {

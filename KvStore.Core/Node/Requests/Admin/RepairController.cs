@@ -14,7 +14,9 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// </summary>
 internal sealed class RepairController(Coordinator coordinator, HealthReporter health)
 {
-    private const long RetryRefusedNs = 30 * NodeServices.SecondNs;
+    private const long RetryRefusedNs = 10 * NodeServices.SecondNs;
+    private const int CompactAgainSeconds = 600;
+    private const int FlushSeconds = 3;
 
     /// <summary>An outage is long if it lasts for this fraction of the timeout.</summary>
     private const int LongOutageDivisor = 10;
@@ -25,6 +27,7 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
     private readonly ConcurrentDictionary<string, Refusal> _refused = new(StringComparer.Ordinal);
 
     private Dictionary<NodeId, ulong> _away = [];
+    private int _refusedSeconds;
 
     private NodeContext Context => coordinator.ThisNode;
 
@@ -46,6 +49,7 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
         }
 
         if (!decides) health.RepairNotes = [];
+        CompactWhileRefused();
     }
 
     /// <summary>Returns the next change, or null.</summary>
@@ -75,6 +79,18 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
         ChangeRequest.Return back => new RefusalSink(this, back.Nodes, isReturn: true),
         _ => null,
     };
+
+    /// <summary>
+    /// The size of a partition includes overwritten records, so a share may only seem too large. Memtables and level 0
+    /// can have many times the live data. All nodes merge them, so that the next attempt sees the real sizes.
+    /// </summary>
+    private void CompactWhileRefused()
+    {
+        var isRefused = health.Health?.Members.Any(member => member.IsReturnRefused) == true;
+        _refusedSeconds = isRefused ? (_refusedSeconds + 1) % CompactAgainSeconds : 0;
+        if (_refusedSeconds == 1) Context.Storage().RequestFlush();
+        if (_refusedSeconds == 1 + FlushSeconds) Context.Storage().ReclaimDeadData();
+    }
 
     private bool WaitsForRetry(string name) => _refused.TryGetValue(name, out var refusal) && Context.NowNs < refusal.RetryNs;
 
