@@ -20,7 +20,8 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
     public static StopSafety WithoutData(ClusterHealth cluster, IReadOnlyCollection<ushort> emptied) => Of(cluster, emptied) with
     {
         Unsaved = [.. cluster.Members.Where(member => emptied.Contains(member.Member.Node))
-            .Select(member => Mistaken(member.Member, cluster.Topology) ?? UnsavedOn(member, cluster.ApartFrom(member.Member.Node))).OfType<string>()],
+            .Select(member => Mistaken(member.Member, cluster.Topology) ?? UnsavedOn(member, cluster.ApartFrom(member.Member.Node))
+                ?? StaleOn(member, cluster)).OfType<string>()],
     };
 
     /// <summary>Like <see cref="Of"/>, for an operator, whose stop may race with the automatic restart of another node.</summary>
@@ -64,6 +65,11 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
         && open.Name == asked.Name && topology.Members.FirstOrDefault(member => member.Node == open.Node) is { } old
             ? $"{asked.Name} is the new node, and the one that it replaces is called {old.Name} now" : null;
 
+    private static string? StaleOn(MemberHealth member, ClusterHealth cluster) =>
+        member.Status?.StaleReplicas > 0 && cluster.ZoneGaps.Any(gap => gap.Zone == member.Member.Zone)
+            ? $"{member.Member.Name} has stale replicas that may be the only copies in its zone"
+            : null;
+
     /// <summary>
     /// A healthy primary always has fast writes in flight to its followers, so these are no reason to keep its data. If its connection is broken, they do not
     /// arrive, and it may accept more at any time.
@@ -74,7 +80,6 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
         : status.DetachedWrites > 0 ? $"{member.Member.Name} has fast writes that no other node has yet"
         : member.Member.IsAbsent && status.Replicas > 0
             ? $"{member.Member.Name} may have fast writes that no other node has, until it has closed its old replicas"
-        : status.StaleReplicas > 0 ? $"{member.Member.Name} has stale replicas that may be the only copies in its zone"
         : apart.Count > 0 ? $"{member.Member.Name} may have fast writes that no other node has, because its connection to {Spoken.And(apart)} is broken"
         : null;
 

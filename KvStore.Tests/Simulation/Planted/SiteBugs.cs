@@ -4,6 +4,7 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class SiteBugs
 {
     private const string Balancer = "KvStore.Core/Node/Cluster/Leadership/LeaderBalancer.cs";
+    private const string OrphanRule = "KvStore.Core/Node/Cluster/Moves/OrphanRule.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -13,8 +14,8 @@ internal static class SiteBugs
             Story = "No_step_of_a_regrouping_puts_a_majority_into_one_zone",
         },
         new("stale-replica-dropped-early", "a node keeps a stale replica until its zone has a current one",
-            new PlantedEdit(
-                "KvStore.Core/Node/Cluster/Moves/OrphanRule.cs", "topology.Find(node)?.Zone == self.Zone", "true"))
+            new PlantedEdit(OrphanRule, "hasSpace && !self.IsLeaving", "false"),
+            new PlantedEdit(OrphanRule, "topology.Find(node)?.Zone == self.Zone", "true"))
         {
             Story = nameof(Sites.ZoneLossTests),
         },

@@ -36,7 +36,7 @@ internal sealed class StaleReplicaTests
     }
 
     [Test]
-    public void A_stale_replica_stays_while_the_current_one_of_its_zone_is_down()
+    public void Only_a_lack_of_space_and_a_live_replica_in_the_zone_drop_a_stale_one_before_the_return()
     {
         using var scene = new SiteScene("aaabb", preferred: ["a"]);
         var cluster = scene.Cluster;
@@ -45,10 +45,18 @@ internal sealed class StaleReplicaTests
         scene.Change(new ChangeRequest.Pause());
         cluster.Crash(5);
         cluster.Restart(4);
-        scene.Pass(10);
+        scene.Pass(3);
+        LeaveSpare(cluster, 4, -(50 << 20));
+        scene.Pass(5);
         cluster[4].Storage.Partitions.Count.ShouldBe(held);
 
+        cluster.DiskOf(4).CapacityBytes = long.MaxValue;
+        scene.Pass(2);
         cluster.Restart(5);
+        scene.Pass(5);
+        cluster[4].Storage.Partitions.Count.ShouldBe(held);
+
+        LeaveSpare(cluster, 4, -(50 << 20));
         scene.Await(() => cluster[4].Storage.Partitions.Count == 0 && !HasTails(cluster, 4));
     }
 

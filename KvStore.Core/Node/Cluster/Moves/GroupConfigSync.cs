@@ -104,8 +104,12 @@ internal sealed class GroupConfigSync(
             .Union(context.Topology.ReplicasOf(partition).ToArray()).Where(heartbeats.IsAlive);
     }
 
-    private bool KeepsData(PartitionId partition, RaftConfiguration group) =>
-        OrphanRule.Keeps(context.Topology, context.Member, partition, group, heartbeats.IsAlive);
+    private bool KeepsData(PartitionId partition, RaftConfiguration group)
+    {
+        var storage = context.Storage();
+        var hasSpace = storage.HasCapacityFor(storage.ReadStatistics().DataBytes);
+        return OrphanRule.Keeps(context.Topology, context.Member, partition, group, heartbeats.IsAlive, hasSpace);
+    }
 
     /// <summary>Stops the node if its group counts on a replica that it has never had. This may block on the disk.</summary>
     private void RequireKnown(PartitionId partition, ReplicaId id)

@@ -10,13 +10,15 @@ internal static class OrphanRule
     /// <param name="topology">It may be from before the node's absence. It then wants the partition here.</param>
     /// <param name="group">A committed configuration without the replica.</param>
     /// <param name="isAlive">A voter that is down replaces nothing, because its disk may be lost.</param>
+    /// <param name="hasSpace">Whether the disk can take a new share beside all stale replicas.</param>
     public static bool Keeps(
         Topology topology, ClusterMember self, PartitionId partition, RaftConfiguration group,
-        Func<NodeId, bool> isAlive)
+        Func<NodeId, bool> isAlive, bool hasSpace)
     {
         var live = group.Voters.Select(voter => voter.Node).Where(node => node != self.Id && isAlive(node)).ToList();
         NodeId[] wanted = [.. topology.ReplicasOf(partition)];
         if (live.Count < 2 || (live.Count < Topology.ReplicasPerPartition && wanted.Contains(self.Id))) return true;
+        if (hasSpace && !self.IsLeaving && (wanted.Contains(self.Id) || AwaitsShare(topology, self))) return true;
         if (live.Exists(node => topology.Find(node)?.Zone == self.Zone)) return false;
 
         var zones = wanted.Select(node => topology.Find(node)?.Zone).ToHashSet();
@@ -28,4 +30,7 @@ internal static class OrphanRule
         return lacksZones
             && topology.Members.Any(other => other is { Absence.IsAbsent: true, IsLeaving: false } && other.Zone == self.Zone);
     }
+
+    private static bool AwaitsShare(Topology topology, ClusterMember self) => self.Absence.IsAbsent
+        || topology.Operations.Any(op => op is { IsOpen: true, IsReturn: true } && op.Node == self.Id.Value);
 }
