@@ -1,4 +1,5 @@
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Daemon.Ctl.Data;
 using NUnit.Framework;
 using Shouldly;
 
@@ -61,7 +62,7 @@ internal sealed class PipedProgramTests : ServiceFixture
         cd {Directory.CreateDirectory(Cluster.PathOf(Path.GetRandomFileName()))}
         printf '#!/bin/sh\n%s\n' '{script}' > {program}; chmod +x {program}
         touch kvd-20200101T000000Z.snapshot
-        echo age-encryption.org/v1 | kvctl put $KEY - --timeout 30s > /dev/null
+        printf %s '{AgeFileTests.Binary}' | kvctl put $KEY - --timeout 30s > /dev/null
         PATH=$PWD:$PATH
         """;
 }
