@@ -1,54 +1,67 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using KvStore.Tests.Harness;
 
 namespace KvStore.Tests;
 
-/// <summary>Waits for a condition that other threads or processes bring about: the only place in the tests that pauses.</summary>
+/// <summary>
+/// Waits for a condition that other threads or processes bring about. No other place in the tests pauses.
+/// A wait fails at once if a node of its test crashes.
+/// </summary>
 internal static class Eventually
 {
-    private static readonly TimeSpan DefaultDeadline = TimeSpan.FromSeconds(20);
+    /// <summary>The default deadline. It is so generous that a busy machine does not miss it.</summary>
+    public static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
-    /// <summary>
-    /// Returns as soon as <paramref name="condition"/> holds. Throws a <see cref="TimeoutException"/> that names the condition if it does not
-    /// hold within <paramref name="deadline"/> (default 20 s).
-    /// </summary>
-    public static void Holds(
-        Func<bool> condition, TimeSpan? deadline = null, [CallerArgumentExpression(nameof(condition))] string what = "")
+    /// <summary>The deadline for an effect that a lease's expiry or a timeout would also have, only later.</summary>
+    public static readonly TimeSpan Promptly = TimeSpan.FromSeconds(20);
+
+    /// <summary>Repeats an attempt until its result satisfies the condition, and returns that result.</summary>
+    /// <param name="within">Another deadline. Pass a short one only if the time is what the test asserts.</param>
+    /// <exception cref="TimeoutException">The message has the condition and the last result.</exception>
+    public static T Holds<T>(
+        Func<T> attempt, Func<T, bool> condition, TimeSpan? within = null,
+        [CallerArgumentExpression(nameof(condition))] string what = "")
     {
-        var watch = Stopwatch.StartNew();
-        while (!condition())
-        {
-            if (watch.Elapsed > (deadline ?? DefaultDeadline)) throw new TimeoutException($"not within {deadline ?? DefaultDeadline}: {what}");
-            Thread.Sleep(1);
-        }
-    }
-
-    /// <inheritdoc cref="Holds"/>
-    public static Task HoldsAsync(
-        Func<bool> condition, TimeSpan? deadline = null, [CallerArgumentExpression(nameof(condition))] string what = "") =>
-        HoldsAsync(() => Task.FromResult(condition()), deadline, what);
-
-    /// <inheritdoc cref="Holds"/>
-    public static async Task HoldsAsync(
-        Func<Task<bool>> condition, TimeSpan? deadline = null, [CallerArgumentExpression(nameof(condition))] string what = "")
-    {
-        var watch = Stopwatch.StartNew();
-        while (!await condition())
-        {
-            if (watch.Elapsed > (deadline ?? DefaultDeadline)) throw new TimeoutException($"not within {deadline ?? DefaultDeadline}: {what}");
-            await Task.Delay(5);
-        }
-    }
-
-    /// <summary>
-    /// Returns the results of endless attempts. Most attempts start a process, so a pause between them leaves the CPU to the nodes under test.
-    /// </summary>
-    public static IEnumerable<T> Poll<T>(Func<T> attempt)
-    {
+        var pacing = new Pacing(within ?? Deadline, what);
         while (true)
         {
-            yield return attempt();
-            Thread.Sleep(50);
+            var result = attempt();
+            if (condition(result)) return result;
+            Thread.Sleep(pacing.NextPause(result));
+        }
+    }
+
+    public static void Holds(
+        Func<bool> condition, TimeSpan? within = null, [CallerArgumentExpression(nameof(condition))] string what = "") =>
+        Holds(condition, holds => holds, within, what);
+
+    public static Task HoldsAsync(
+        Func<bool> condition, TimeSpan? within = null, [CallerArgumentExpression(nameof(condition))] string what = "") =>
+        HoldsAsync(() => Task.FromResult(condition()), within, what);
+
+    public static async Task HoldsAsync(
+        Func<Task<bool>> condition, TimeSpan? within = null,
+        [CallerArgumentExpression(nameof(condition))] string what = "")
+    {
+        var pacing = new Pacing(within ?? Deadline, what);
+        while (!await condition()) await Task.Delay(pacing.NextPause(false));
+    }
+
+    /// <summary>Pauses grow with the wait, so that polling leaves the CPU to the processes under test.</summary>
+    private sealed class Pacing(TimeSpan deadline, string what)
+    {
+        private const int MaxPauseMs = 200;
+
+        private readonly Stopwatch _waited = Stopwatch.StartNew();
+
+        public TimeSpan NextPause(object? result)
+        {
+            TestProcesses.RequireNoCrash();
+            if (_waited.Elapsed <= deadline)
+                return TimeSpan.FromMilliseconds(Math.Clamp(_waited.ElapsedMilliseconds / 8, 1, MaxPauseMs));
+            var last = result is bool ? "" : $"\nthe last result: {result}";
+            throw new TimeoutException($"not within {deadline.TotalSeconds} s: {what}{last}");
         }
     }
 }

@@ -198,8 +198,8 @@ internal sealed class HttpHowToTests
         File.WriteAllText(file, Localized(page["/etc/prometheus/prometheus.yml"]) + "global: { scrape_interval: 1s }\n");
         File.Copy(Path.Combine(SourceFiles.Root, "packaging/monitoring/alerts.yml"), Path.Combine(_directory, "kvd-alerts.yml"));
         using var prometheus = new PrometheusServer(file);
-        KvdCluster.Within(
-            60, () => prometheus.Ask("query?query=kvd_partitions").GetProperty("result").GetArrayLength(), count => count == _cluster.Nodes.Count);
+        Eventually.Holds(
+            () => prometheus.Ask("query?query=kvd_partitions").GetProperty("result").GetArrayLength(), count => count == _cluster.Nodes.Count);
     }
 
     private static void Require(string tool)

@@ -66,7 +66,7 @@ internal sealed class PackageTests
     public async Task The_service_caches_reloads_locks_and_reports_its_health()
     {
         var program = Build("shop", "Microsoft.NET.Sdk.Web", "KvStore.Client.Hosting", Examples.Service);
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
         File.WriteAllText(PathOf("token"), cluster.TokenFor("shop"));
         cluster.OutputOf("put", "shop/config/Page/Title", "Books");
         var url = $"http://127.0.0.1:{KvdBinary.FreePort()}";

@@ -25,7 +25,7 @@ internal sealed class PatternTests
     [OneTimeSetUp]
     public void Start()
     {
-        _cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        _cluster = new KvdCluster(ClusterOptions.Default);
         _services = Instance().BuildServiceProvider();
     }
 
@@ -62,7 +62,7 @@ internal sealed class PatternTests
         (await WinnersAsync(16, _ => Patterns.AllowAsync("ada", 5, TimeSpan.FromHours(1)))).ShouldBe(5);
         var window = TimeSpan.FromMilliseconds(300);
         (await Patterns.AllowAsync("bob", 1, window)).ShouldBeTrue();
-        await Eventually.HoldsAsync(() => Patterns.AllowAsync("bob", 1, window));
+        await Eventually.HoldsAsync(() => Patterns.AllowAsync("bob", 1, window), Eventually.Promptly);
     }
 
     [Test]

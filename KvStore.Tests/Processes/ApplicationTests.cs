@@ -29,7 +29,7 @@ internal sealed class ApplicationTests
     [OneTimeSetUp]
     public void Start()
     {
-        _cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        _cluster = new KvdCluster(ClusterOptions.Default);
         _services = new ServiceCollection().AddKvdCache().AddKvd(_cluster.Endpoints, options => options with { Timeout = s_patience }).BuildServiceProvider();
     }
 
@@ -146,7 +146,8 @@ internal sealed class ApplicationTests
         Cache.Set("both", [1], new() { AbsoluteExpirationRelativeToNow = 2 * soon, SlidingExpiration = soon });
         Cache.Set("sliding", [1], new() { SlidingExpiration = soon });
         await Eventually.HoldsAsync(async () =>
-            await Cache.GetAsync("both") is null && await Cache.GetAsync("absolute") is null && !(await Kv.GetAsync("cache/sliding")).Found);
+            await Cache.GetAsync("both") is null && await Cache.GetAsync("absolute") is null && !(await Kv.GetAsync("cache/sliding")).Found,
+            Eventually.Promptly);
 
         Should.Throw<ArgumentOutOfRangeException>(() => Cache.Set("past", [1], new() { AbsoluteExpiration = DateTimeOffset.UnixEpoch }));
         await Kv.PutAsync("cache/foreign", "text");
@@ -164,7 +165,7 @@ internal sealed class ApplicationTests
             if (isRefresh) await Cache.RefreshAsync(key);
             else (await Cache.GetStringAsync(key)).ShouldBe("Ada");
             return (await Kv.GetAsync($"cache/{key}")).ExpiresAtMs > first;
-        });
+        }, Eventually.Promptly);
         (await Cache.GetStringAsync(key)).ShouldBe("Ada");
     }
 
@@ -256,7 +257,7 @@ internal sealed class ApplicationTests
     [Slow]
     public async Task Health_and_settings_follow_an_outage()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         using var settings = new ConfigurationManager();
         settings["ConnectionStrings:kvd"] = cluster.Endpoints;
         await using var services = HealthOf(settings);
@@ -283,8 +284,8 @@ internal sealed class ApplicationTests
         Should.Throw<KvException>(() => new ConfigurationBuilder().AddKvd("app/", cluster.Endpoints).Build()).Code.ShouldBe(KvError.Unreachable);
         settings.AddKvd("app/", optional: true, onProblem: _ => { });
         settings["Name"].ShouldBeNull();
-        foreach (var node in cluster.Nodes) node.Start();
-        await Eventually.HoldsAsync(() => settings["Name"] == "a", s_patience);
+        KvdProcess.Start(cluster.Nodes);
+        await Eventually.HoldsAsync(() => settings["Name"] == "a");
         await Becomes(services, HealthStatus.Healthy, "");
     }
 
@@ -293,6 +294,5 @@ internal sealed class ApplicationTests
 
     private static Task Becomes(ServiceProvider services, HealthStatus status, string text) => Eventually.HoldsAsync(
         async () => (await services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["kvd"] is var entry
-            && entry.Status == status && entry.Description!.Contains(text, StringComparison.Ordinal),
-        s_patience, $"{status}: {text}");
+            && entry.Status == status && entry.Description!.Contains(text, StringComparison.Ordinal), what: $"{status}: {text}");
 }

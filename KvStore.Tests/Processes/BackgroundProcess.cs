@@ -2,21 +2,20 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
-using NUnit.Framework;
+using KvStore.Tests.Harness;
 
 namespace KvStore.Tests.Processes;
 
 /// <summary>A process that runs beside a test, in a session of its own, so that it behaves the same whether or not the tests have a terminal.</summary>
-internal sealed class BackgroundProcess : IDisposable
+internal sealed class BackgroundProcess : ITestProcess, IDisposable
 {
     public const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigTerm = 15, SigCont = 18, SigStop = 19;
-
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly Process _process;
     private readonly StringBuilder _out = new();
     private readonly StringBuilder _error = new();
     private readonly Task _reading;
+    private string? _lastStatus;
 
     /// <param name="words">NAME=VALUE for each variable, then the program and its arguments. The kvctl under test is first in PATH.</param>
     public BackgroundProcess(params string[] words)
@@ -31,7 +30,13 @@ internal sealed class BackgroundProcess : IDisposable
         start.Environment["PATH"] = $"{Path.GetDirectoryName(KvdBinary.Ctl)}:{start.Environment["PATH"]}";
         _process = Process.Start(start)!;
         _reading = Task.WhenAll(Collect(_process.StandardOutput, _out), Collect(_process.StandardError, _error));
+        Name = Path.GetFileName(words.First(word => !word.Contains('=')));
+        TestProcesses.Add(this);
     }
+
+    public string Name { get; }
+
+    public string Log => $"stdout: {Out}\nstderr: {Error}";
 
     public int Id => _process.Id;
 
@@ -71,7 +76,10 @@ internal sealed class BackgroundProcess : IDisposable
     /// <summary>Waits until either output contains the text.</summary>
     public BackgroundProcess Prints(string text)
     {
-        Until(() => Out.Contains(text, StringComparison.Ordinal) || Error.Contains(text, StringComparison.Ordinal), $"'{text}'");
+        Eventually.Holds(
+            () => (Out, Error),
+            now => now.Out.Contains(text, StringComparison.Ordinal) || now.Error.Contains(text, StringComparison.Ordinal),
+            what: $"{Name} prints '{text}'");
         return this;
     }
 
@@ -81,27 +89,23 @@ internal sealed class BackgroundProcess : IDisposable
     /// <summary>Waits until the process has ended, and every process that shares its output.</summary>
     public ProcessResult End()
     {
-        Until(() => _process.HasExited && _reading.IsCompleted, "the end");
+        Eventually.Holds(() => Log, _ => _process.HasExited && _reading.IsCompleted, what: $"{Name} ends");
         return new ProcessResult(_process.ExitCode, Out, Error);
+    }
+
+    public string Status() => _lastStatus ?? (IsRunning ? "running" : $"exited with status {_process.ExitCode}");
+
+    public void Kill()
+    {
+        if (_lastStatus is null) _process.Kill(entireProcessTree: true);
     }
 
     public void Dispose()
     {
+        _lastStatus = Status();
         _process.Kill(entireProcessTree: true);
         _process.WaitForExit();
         _process.Dispose();
-    }
-
-    private void Until(Func<bool> condition, string what)
-    {
-        try
-        {
-            Eventually.Holds(condition, Patience);
-        }
-        catch (TimeoutException)
-        {
-            throw new AssertionException($"waited in vain for {what}\nstdout: {Out}\nstderr: {Error}");
-        }
     }
 
     private static async Task Collect(StreamReader reader, StringBuilder text)

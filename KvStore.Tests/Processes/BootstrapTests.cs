@@ -52,7 +52,7 @@ public sealed class BootstrapTests
         }
 
         Join(nodes[2], invitation);
-        KvdCluster.Within(30, () => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
+        Eventually.Holds(() => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
     });
 
     /// <summary>The first node is lost after it has created the cluster, and before the third node learns of that.</summary>
@@ -65,7 +65,7 @@ public sealed class BootstrapTests
             Invitation.TryParse(Found(nodes[0]), out var invitation).ShouldBeTrue();
             Join(nodes[1], $"{invitation}");
             var self = new JoinApplication { Proof = invitation.Proof, Incarnation = 33, Name = "n3", Address = third.Address };
-            KvdCluster.Within(20, () =>
+            Eventually.Holds(() =>
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
@@ -94,7 +94,7 @@ public sealed class BootstrapTests
         Kvctl.Run(nodes[3].Endpoint, "put", "k", "v").ExitCode.ShouldBe(0);
 
         // A second node with the same name is refused, and stays free to join elsewhere.
-        using var fifth = new KvdProcess("n4", Path.Combine(nodes[3].DataDirectory, "other"), new Dictionary<string, string>());
+        using var fifth = new KvdProcess("n4", Path.Combine(nodes[3].DataDirectory, "other"));
         fifth.Start();
         Refusal(fifth, invitation).ShouldContain("kvctl cluster replace n4");
         File.Exists(Path.Combine(fifth.DataDirectory, "cluster.pending")).ShouldBeFalse();
@@ -113,13 +113,13 @@ public sealed class BootstrapTests
             Invitation.TryParse(Kvctl.Run(nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!, out var invitation)
                 .ShouldBeTrue();
             var self = new JoinApplication { Proof = invitation.Proof, Incarnation = 44, Name = "n4", Address = fourth.Address };
-            var members = KvdCluster.Within(20, Ask, welcome => welcome.Arrived.Count == 4).Arrived;
+            var members = Eventually.Holds(Ask, welcome => welcome.Arrived.Count == 4).Arrived;
             self = self with { Reached = [.. members.Select(member => member.Incarnation)] };
             shutOut = members.Single(member => member.Name == "n2").Incarnation;
-            KvdCluster.Within(20, Ask, welcome => welcome.BlockedReason.Length > 0).BlockedReason.ShouldStartWith($"n2 cannot reach n4 at {fourth.Address}");
+            Eventually.Holds(Ask, welcome => welcome.BlockedReason.Length > 0).BlockedReason.ShouldStartWith($"n2 cannot reach n4 at {fourth.Address}");
             Kvctl.Run(nodes[0].Endpoint, "cluster", "members").Out.ShouldNotContain("n4");
             shutOut = 0;
-            KvdCluster.Within(20, Ask, welcome => welcome.ClusterFile.Length > 0);
+            Eventually.Holds(Ask, welcome => welcome.ClusterFile.Length > 0);
 
             JoinAnswer Ask()
             {
@@ -144,7 +144,7 @@ public sealed class BootstrapTests
         Kvctl.Run(nodes[1].LocalSocket, "cluster", "invite", "--plan").Out.ShouldStartWith("the new node joins: would copy ");
 
         // The other nodes need a moment to detect the failure.
-        var plan = KvdCluster.Within(20, () => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", "n1", "--plan").Out,
+        var plan = Eventually.Holds(() => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", "n1", "--plan").Out,
             text => text.Contains("n1 cannot be reached. Fast writes that only it has are missing until it starts.", StringComparison.Ordinal));
         plan.ShouldStartWith("the new node replaces n1: would copy 16 of 48 replicas");
         Refusal(nodes[1], Replacing("n2"))
@@ -155,7 +155,7 @@ public sealed class BootstrapTests
         Refusal(nodes[1], Replacing("n1")).ShouldContain("cannot take the place of n1");
         Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", "n9").Error.ShouldContain("no member is called n9. There are n1, n2, n3");
         Join(nodes[successor], Replacing("n1")).Out.ShouldContain("done after");
-        KvdCluster.Within(60, () => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
+        Eventually.Holds(() => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
         if (successor == 3)
             foreach (var option in (string[][])[[], ["--plan"]])
                 Kvctl.Run(nodes[1].LocalSocket, ["cluster", "replace", "n1", .. option]).Out.ShouldStartWith("n4 replaces n1: already done\n");
@@ -193,19 +193,19 @@ public sealed class BootstrapTests
         var client = KvClient.ConnectAsync(new KvClientOptions { Endpoints = [nodes[0].Endpoint] }).GetAwaiter().GetResult();
         client.KnownTopology.ShouldBeNull();
         KvdCluster.Form([.. nodes.Select(node => node.LocalSocket)], 16);
-        KvdCluster.Within(20, () => client.KnownTopology?.Members.Count, count => count == 3);
+        Eventually.Holds(() => client.KnownTopology?.Members.Count, count => count == 3);
         client.DisposeAsync().AsTask().GetAwaiter().GetResult();
     });
 
     private static string Found(KvdProcess node) =>
-        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "init", "--partitions", "16", "--json"), r => r.ExitCode == 0)
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "init", "--partitions", "16", "--json"), r => r.ExitCode == 0)
             .Json.GetProperty("invitation").GetString()!;
 
     private static ProcessResult Join(KvdProcess node, string invitation, params string[] options) =>
-        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
 
     private static string Refusal(KvdProcess node, string invitation) =>
-        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
             .Error;
 
     private static void WithNodes(Action<List<KvdProcess>> run) => WithNodes(3, run);
@@ -213,11 +213,10 @@ public sealed class BootstrapTests
     private static void WithNodes(int count, Action<List<KvdProcess>> run)
     {
         var directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-        var nodes = Enumerable.Range(1, count).Select(i => new KvdProcess($"n{i}", directory, new Dictionary<string, string>())).ToList();
+        var nodes = Enumerable.Range(1, count).Select(i => new KvdProcess($"n{i}", directory)).ToList();
         try
         {
-            foreach (var node in nodes) node.Start();
-            foreach (var node in nodes) node.WaitUntilListening();
+            KvdProcess.Start(nodes);
             run(nodes);
         }
         finally

@@ -152,7 +152,7 @@ internal sealed class BrowserTab : IAsyncDisposable
     {
         try
         {
-            await Eventually.HoldsAsync(condition, s_patience, what);
+            await Eventually.HoldsAsync(condition, what: what);
         }
         catch (TimeoutException timeout)
         {

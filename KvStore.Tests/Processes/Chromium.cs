@@ -30,7 +30,7 @@ internal sealed class Chromium : IDisposable
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
         var portFile = Path.Combine(_profile, "DevToolsActivePort");
-        Eventually.Holds(() => File.Exists(portFile) && File.ReadAllLines(portFile).Length > 1, TimeSpan.FromMinutes(2));
+        Eventually.Holds(() => File.Exists(portFile) && File.ReadAllLines(portFile).Length > 1);
         _devTools = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri($"http://127.0.0.1:{File.ReadAllLines(portFile)[0]}") };
     }
 

@@ -24,7 +24,7 @@ internal sealed class ClientProgramTests
     {
         await using var node = new ScriptedNode().On(FrameType.Get, _ => ScriptedReply.Silence);
         using var get = BackgroundProcess.Kvctl(node.Address, "get", "k", "--timeout", "60s");
-        Eventually.Holds(() => node.Received.Any(request => request.Type == FrameType.Get), TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => node.Received.Any(request => request.Type == FrameType.Get));
         node.Received.ShouldNotContain(request => request.Type == FrameType.Topology);
 
         // The runtime gives each socket thread an epoll set.

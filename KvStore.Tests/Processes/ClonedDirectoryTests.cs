@@ -13,7 +13,7 @@ internal sealed class ClonedDirectoryTests
     [Test]
     public async Task An_old_clone_waits_for_the_only_node_with_the_last_write()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var (old, witness, unaware) = (cluster["n1"], cluster["n2"], cluster["n3"]);
         unaware.Stop();
         Put(witness, "first");
@@ -33,14 +33,14 @@ internal sealed class ClonedDirectoryTests
         Kvctl.Run(unaware.Endpoint, "put", "later", "v", "--timeout", "2s").ExitCode.ShouldNotBe(0);
 
         witness.Start();
-        KvdCluster.Within(90, () => Kvctl.Run(unaware.Endpoint, "cluster", "status"), status => status.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(unaware.Endpoint, "cluster", "status"), status => status.ExitCode == 0);
         Kvctl.Run(unaware.Endpoint, "get", "last", "--quorum").Out.ShouldBe("v\n");
     }
 
     [Test]
     public void All_nodes_resume_from_clones_and_an_operator_admits_one_while_a_node_is_down()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster["n1"], "key");
         foreach (var node in cluster.Nodes) node.Stop();
         foreach (var node in cluster.Nodes) Move(node);
@@ -78,8 +78,8 @@ internal sealed class ClonedDirectoryTests
         Directory.Move(node.DataDirectory + ".copy", node.DataDirectory);
     }
 
-    private static void Put(KvdProcess node, string key) => KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "put", key, "v"), put => put.ExitCode == 0);
+    private static void Put(KvdProcess node, string key) => Eventually.Holds(() => Kvctl.Run(node.Endpoint, "put", key, "v"), put => put.ExitCode == 0);
 
     private static void AwaitStatus(KvdProcess asked, params string[] parts) =>
-        KvdCluster.Within(60, () => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains));
+        Eventually.Holds(() => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains));
 }

@@ -3,11 +3,15 @@ namespace KvStore.Tests.Processes;
 /// <summary>How a <see cref="KvdCluster"/> is set up.</summary>
 internal sealed record ClusterOptions
 {
+    public static ClusterOptions Default { get; } = new();
+
+    public static ClusterOptions Failover { get; } = new() { HasFailover = true };
+
     public static ClusterOptions Secured { get; } = new() { IsSecured = true };
 
     public static ClusterOptions Static { get; } = new() { IsStatic = true };
 
-    public static ClusterOptions Api { get; } = new() { HasApi = true, Variables = KvdCluster.PatientNodes };
+    public static ClusterOptions Api { get; } = new() { HasApi = true };
 
     public static ClusterOptions Etcd { get; } = Api with { HasEtcd = true };
 
@@ -15,8 +19,14 @@ internal sealed record ClusterOptions
 
     public int Partitions { get; init; } = 16;
 
-    /// <summary>Settings as KVD_SECTION__NAME. Null means the defaults.</summary>
-    public IReadOnlyDictionary<string, string>? Variables { get; init; }
+    /// <summary>Settings as KVD_SECTION__NAME.</summary>
+    public IReadOnlyDictionary<string, string> Variables { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>
+    /// Whether the nodes have the product's election timeout. Set it if the test stops a node. Otherwise the timeout is
+    /// ten seconds, so that a busy machine causes no election.
+    /// </summary>
+    public bool HasFailover { get; init; }
 
     /// <summary>The kvd that the nodes run at first.</summary>
     public string Program { get; init; } = KvdBinary.Path;

@@ -13,7 +13,7 @@ internal abstract class ClusterUnderLoad
     protected KvdProcess Victim => Cluster.Nodes[0];
 
     [OneTimeSetUp]
-    public void StartCluster() => Cluster = new KvdCluster(KvdCluster.PatientNodes, 64);
+    public void StartCluster() => Cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
 
     [OneTimeTearDown]
     public void StopCluster() => Cluster.Dispose();

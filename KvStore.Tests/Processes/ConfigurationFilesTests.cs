@@ -23,7 +23,7 @@ internal sealed class ConfigurationFilesTests
     [OneTimeSetUp]
     public async Task Start()
     {
-        _cluster = new KvdCluster(KvdCluster.PatientNodes, partitions: 16);
+        _cluster = new KvdCluster(ClusterOptions.Default);
         _client = await KvClient.ConnectAsync(_cluster.Endpoints);
     }
 

@@ -12,14 +12,14 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void Three_nodes_bootstrap_a_wiped_one_heals_and_a_fourth_joins()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4 });
+        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4, HasFailover = true });
         cluster.Nodes[0].Start();
         var waiting =
-            KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.Error.Contains("cannot reach", StringComparison.Ordinal));
+            Eventually.Holds(() => cluster.Operate("cluster", "status"), status => status.Error.Contains("cannot reach", StringComparison.Ordinal));
         waiting.Error.ShouldContain(cluster.Nodes[2].Endpoint);
         cluster.Nodes[0].Log.ShouldNotContain($"reach {cluster.Nodes[0].Endpoint}");
         cluster.Operate("cluster", "status", "--wait", "300ms").ExitCode.ShouldBe(waiting.ExitCode);
-        foreach (var node in cluster.Nodes[1..3]) node.Start();
+        KvdProcess.Start(cluster.Nodes[1..3]);
         cluster.Done("cluster", "status", "--wait", "90s");
         cluster.Done("put", "key", "value", "--strong");
         cluster.Done("cluster", "secret").Out.ShouldBe(File.ReadAllText(cluster.SecretPath));
@@ -32,7 +32,7 @@ internal sealed class ConfiguredClusterTests
         cluster.Done("get", "key", "--quorum").Out.ShouldBe("value\n");
 
         cluster.Nodes[3].Start();
-        KvdCluster.Within(60, () => cluster.Operate("cluster", "status"), status => status.Out.Contains("all 4 nodes are up", StringComparison.Ordinal));
+        Eventually.Holds(() => cluster.Operate("cluster", "status"), status => status.Out.Contains("all 4 nodes are up", StringComparison.Ordinal));
         foreach (var node in cluster.Nodes) node.Log.ShouldNotContain(File.ReadAllText(cluster.SecretPath).Trim());
     }
 
@@ -40,23 +40,23 @@ internal sealed class ConfiguredClusterTests
     public void Every_node_says_that_one_has_another_secret()
     {
         using var cluster = new KvdCluster(ClusterOptions.Static);
-        foreach (var node in cluster.Nodes[..2]) node.Start();
+        KvdProcess.Start(cluster.Nodes[..2]);
         cluster.Variables[Settings.SecretFile.EnvironmentVariable] = cluster.NewSecret("other.secret");
         cluster.Nodes[2].Start();
         foreach (var node in cluster.Nodes)
-            KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "cluster", "status").Error.ReplaceLineEndings(" "),
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "status").Error.ReplaceLineEndings(" "),
                 error => error.Contains("another secret", StringComparison.Ordinal));
     }
 
     [Test]
     public void Only_an_empty_node_needs_the_secret_and_an_old_one_admits_none()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4 }).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4, HasFailover = true }).Start();
         var (member, fourth) = (cluster.Nodes[0], cluster.Nodes[3]);
         cluster.Done("cluster", "rotate-key");
         cluster.Done("cluster", "rotate-key", "--finish");
         fourth.Start();
-        KvdCluster.Within(30, () => fourth.Log, log => log.Contains("the cluster has another secret", StringComparison.Ordinal));
+        Eventually.Holds(() => fourth.Log, log => log.Contains("the cluster has another secret", StringComparison.Ordinal));
         fourth.Stop();
 
         File.WriteAllText(cluster.SecretPath, cluster.Done("cluster", "secret").Out);
@@ -64,13 +64,13 @@ internal sealed class ConfiguredClusterTests
         member.Stop();
         member.Start();
         cluster.Done("cluster", "status", "--wait", "90s");
-        fourth.Start();
-        Eventually.Holds(() => !fourth.IsRunning && fourth.Log.Contains("all users may read it", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
+        fourth.Launch();
+        Eventually.Holds(() => !fourth.IsRunning && fourth.Log.Contains("all users may read it", StringComparison.Ordinal));
         fourth.ExitCode.ShouldBe(ConfigException.ExitCode);
 
         File.SetUnixFileMode(cluster.SecretPath, UnixFileMode.UserRead);
         fourth.Start();
-        KvdCluster.Within(60, () => cluster.Operate("cluster", "status"), status => status.Out.Contains("all 4 nodes are up", StringComparison.Ordinal));
+        Eventually.Holds(() => cluster.Operate("cluster", "status"), status => status.Out.Contains("all 4 nodes are up", StringComparison.Ordinal));
     }
 
     [Test]

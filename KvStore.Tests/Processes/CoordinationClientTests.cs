@@ -18,7 +18,7 @@ internal sealed class CoordinationClientTests
     [OneTimeSetUp]
     public async Task Start()
     {
-        _cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        _cluster = new KvdCluster(ClusterOptions.Default);
         _client = await ConnectAsync(_cluster);
     }
 
@@ -137,7 +137,7 @@ internal sealed class CoordinationClientTests
     [Slow]
     public async Task A_lock_and_a_watch_survive_the_death_of_their_primary_and_the_lock_ends_with_its_holder()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         await using var client = await ConnectAsync(cluster);
         var holder = await ConnectAsync(cluster);
         var held = await holder.LockAsync(Bytes("k"), new LockOptions { Value = Bytes("first") });

@@ -23,10 +23,9 @@ internal sealed class CorruptDiskTests
     private const int Keys = 4_000;
     private const int Bits = 100;
     private const int Readers = 8;
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     /// <summary>In production a scrub takes a week.</summary>
-    private static readonly Dictionary<string, string> s_configuration = new(KvdCluster.PatientNodes)
+    private static readonly Dictionary<string, string> s_configuration = new()
     {
         ["KVD_STORAGE__SCRUB_INTERVAL"] = "1s",
         ["KVD_STORAGE__MEMTABLE"] = "1MiB",
@@ -70,13 +69,13 @@ internal sealed class CorruptDiskTests
     /// <param name="corruption">Corrupts tables, and returns their paths.</param>
     private static async Task Heal(Func<KvdProcess, IReadOnlyCollection<string>> corruption)
     {
-        using var cluster = new KvdCluster(s_configuration, Partitions);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = Partitions, Variables = s_configuration });
         await using var client =
             await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(10) });
         await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32 },
             async (i, cancellation) => await client.PutAsync(KeyOf(i), ValueOf(i), WriteOptions.Strong, cancellation));
         var victim = cluster["n2"];
-        KvdCluster.Within(30, () => Tables(victim).Length, count => count > 0);
+        Eventually.Holds(() => Tables(victim).Length, count => count > 0);
 
         using var stop = new CancellationTokenSource();
         var wrong = new ConcurrentQueue<string>();
@@ -110,7 +109,7 @@ internal sealed class CorruptDiskTests
                 // A compaction that has the table open finishes without its file. The new table is then intact, and no corruption is left to find.
                 if (met == 0 && !Needs(victim, corrupt)) corrupt = corruption(victim);
                 return met > 0;
-            }, Timeout);
+            });
             var compared = Sum(cluster.Nodes, "kvd_partitions_compared_total");
             Eventually.Holds(() =>
             {
@@ -120,7 +119,7 @@ internal sealed class CorruptDiskTests
 
                 // Each partition must be scrubbed several times, because one scrub may have begun before the corruption.
                 return now >= compared + (4 * Partitions);
-            }, Timeout);
+            });
             (await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30))).Records.ShouldBe(Keys);
         }
         finally

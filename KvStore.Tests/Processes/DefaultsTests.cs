@@ -18,7 +18,7 @@ internal sealed class DefaultsTests
     [TestCase(true)]
     public async Task A_put_through_one_node_is_read_through_another(bool underLoad)
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 64);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
         var clients = await Task.WhenAll(
             cluster.Nodes.Select(node => KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true })));
         using var enough = new CancellationTokenSource();

@@ -15,7 +15,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public async Task A_running_client_continues_with_its_old_connection_string()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         var connection = cluster.Done("token", "create", "shop", "--prefix", "shop/").Out.Trim();
         cluster.Done("bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill");
         await using var client = await KvClient.ConnectAsync(connection);
@@ -38,12 +38,12 @@ internal sealed class DisasterRecoveryTests
 
         // The watch must outlast more refusals than it allows for a revoked token.
         var before = Refusals(cluster);
-        KvdCluster.Within(60, () => Refusals(cluster), count => seesPen.IsCompleted || count > before + (3 * RetryPolicy.SecondOpinions));
+        Eventually.Holds(() => Refusals(cluster), count => seesPen.IsCompleted || count > before + (3 * RetryPolicy.SecondOpinions));
         var restored = Kvctl.RunWithInput(cluster.Nodes[0].LocalSocket, await File.ReadAllBytesAsync(snapshot), "snapshot", "restore", "-");
         restored.Out.ShouldContain("Tokens restored: shop.", customMessage: restored.ToString());
         cluster.Done("export").Out.ShouldBe(exported);
 
-        KvdCluster.Within(30, () => Read(client), value => value == "book");
+        Eventually.Holds(() => Read(client), value => value == "book");
         await client.PutAsync("shop/2", "pen", WriteOptions.Strong);
         Kvctl.Run(connection, "get", "shop/2", "--quorum").Out.ShouldBe("pen\n");
         (await seesPen.WaitAsync(TimeSpan.FromSeconds(60))).ShouldBeTrue();
@@ -62,7 +62,7 @@ internal sealed class DisasterRecoveryTests
         await using var client = await KvClient.ConnectAsync(socket);
         await client.Admin.ChangeAsync(new ChangeRequest.MarkRestore(true));
         foreach (var node in cluster.Nodes)
-            KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "cluster", "status").Out, text => text.Contains("A restore"));
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "status").Out, text => text.Contains("A restore"));
 
         Kvctl.Run(socket, "snapshot", "save", directory, "--keep", "1").Error.ShouldContain("a restore has not finished");
         Directory.GetFiles(directory).ShouldBe([renamed]);
@@ -77,7 +77,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public void Tokens_return_only_when_asked_for_and_with_the_same_secret()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         var snapshot = cluster.PathOf("last.snapshot");
         cluster.Done("token", "create", "shop");
         cluster.Done("snapshot", "save", snapshot);
@@ -97,7 +97,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public void The_empty_snapshot_of_a_new_cluster_is_not_restored_in_place_of_the_old_one()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         var directory = Directory.CreateDirectory(cluster.PathOf("snapshots")).FullName;
         var old = Path.Combine(directory, "kvd-20200101T000000Z.snapshot");
         cluster.Done("put", "k", "v");

@@ -30,7 +30,7 @@ internal sealed class FailoverTests
     [Test]
     public async Task Fast_writes_survive_strong_ones_stay_linearizable_and_the_replicas_converge()
     {
-        using var cluster = new KvdCluster(64);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Partitions = 64 });
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         using var stop = new CancellationTokenSource();
         var loops = Enumerable.Range(0, FastLoops).Select(i => Task.Run(() => PutFastAsync(client, i, stop.Token)))
@@ -61,7 +61,7 @@ internal sealed class FailoverTests
     [Test]
     public async Task Fast_writes_that_only_a_dead_primary_held_come_back_with_it()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         KvdProcess alone;
         await using (var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] }))
             alone = await LeaderOfMostAsync(client, cluster);
@@ -75,7 +75,7 @@ internal sealed class FailoverTests
         }
 
         alone.Kill();
-        foreach (var other in others) other.Start();
+        KvdProcess.Start(others);
         cluster.WaitUntilLed();
         alone.Start();
         cluster.WaitUntilWritable();
@@ -92,13 +92,13 @@ internal sealed class FailoverTests
 
     /// <summary>Waits until no node has detached writes left.</summary>
     private static Task EventuallyMergedAsync(KvdCluster cluster) => Eventually.HoldsAsync(
-        async () => (await Task.WhenAll(cluster.Nodes.Select(n => n.MetricAsync("kvd_detached_writes")))).Sum() == 0, TimeSpan.FromSeconds(30));
+        async () => (await Task.WhenAll(cluster.Nodes.Select(n => n.MetricAsync("kvd_detached_writes")))).Sum() == 0);
 
     /// <summary>Waits for progress of both kinds of load.</summary>
     private void Advance(int operations)
     {
         var (fast, strong) = (_fast.Count, Volatile.Read(ref _strong));
-        Eventually.Holds(() => _fast.Count > fast + operations && Volatile.Read(ref _strong) > strong + operations, TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => _fast.Count > fast + operations && Volatile.Read(ref _strong) > strong + operations);
     }
 
     private static async Task<KvdProcess> LeaderOfMostAsync(KvClient client, KvdCluster cluster)

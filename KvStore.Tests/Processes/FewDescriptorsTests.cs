@@ -32,7 +32,7 @@ internal sealed class FewDescriptorsTests
     [Test]
     public async Task A_node_whose_descriptors_run_out_keeps_writing()
     {
-        using var cluster = new KvdCluster(SmallLog, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Variables = SmallLog });
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(node => node.Endpoint)] });
         await PutAsync(cluster, client, 0);
         var node = cluster.Nodes[0];
@@ -41,7 +41,7 @@ internal sealed class FewDescriptorsTests
         for (var i = 1; i <= Writes; i++) await PutAsync(cluster, client, i);
         Limit(node, before);
         crowd.ForEach(connection => connection.Dispose());
-        KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "get", $"key{Writes}", "--local").ExitCode, code => code == 0);
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", $"key{Writes}", "--local").ExitCode, code => code == 0);
         node.Log.ShouldContain("accept on ");
     }
 
@@ -49,7 +49,7 @@ internal sealed class FewDescriptorsTests
     [Test]
     public async Task A_node_without_any_descriptor_waits_and_then_catches_up()
     {
-        using var cluster = new KvdCluster(SmallLog, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Variables = SmallLog });
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(node => node.Endpoint)] });
 
         // A build that is not native opens the libraries of a code path when it first runs.
@@ -57,9 +57,9 @@ internal sealed class FewDescriptorsTests
         var node = cluster.Nodes[0];
         var before = Limit(node, 3);
         for (var i = Writes + 1; i <= 2 * Writes; i++) await PutAsync(cluster, client, i);
-        KvdCluster.Within(60, () => node.Log, log => log.Contains("writes wait for a free file descriptor", StringComparison.Ordinal));
+        Eventually.Holds(() => node.Log, log => log.Contains("writes wait for a free file descriptor", StringComparison.Ordinal));
         Limit(node, before);
-        KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "get", $"key{2 * Writes}", "--nearest").ExitCode, code => code == 0);
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", $"key{2 * Writes}", "--nearest").ExitCode, code => code == 0);
         node.IsRunning.ShouldBeTrue(node.Log);
     }
 

@@ -28,7 +28,7 @@ internal sealed class ForwardedPortTests
         _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
         _nodes = [.. Enumerable.Range(1, 3)
             .Select(i => new KvdProcess($"n{i}", _directory, new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "3s" }))];
-        foreach (var node in _nodes) node.Start();
+        KvdProcess.Start(_nodes);
     }
 
     [TearDown]
@@ -54,12 +54,12 @@ internal sealed class ForwardedPortTests
             mark.Write(0, new byte[8]);
         }
 
-        Eventually.Holds(() => _nodes.All(node => OriginalMark.IsIn(new OsFileSystem(), node.DataDirectory)), TimeSpan.FromSeconds(60));
-        var status = KvdCluster.Within(60, () => Kvctl.Run(_nodes[0].LocalSocket, "cluster", "status", "--json"), run => run.ExitCode == 0);
+        Eventually.Holds(() => _nodes.All(node => OriginalMark.IsIn(new OsFileSystem(), node.DataDirectory)));
+        var status = Eventually.Holds(() => Kvctl.Run(_nodes[0].LocalSocket, "cluster", "status", "--json"), run => run.ExitCode == 0);
         hairpins.Count.ShouldBe(3);
         foreach (var router in _routers) status.Out.ShouldContain(router.Address);
         _nodes.ShouldAllBe(node => !node.Log.Contains("new address", StringComparison.Ordinal));
-        KvdCluster.Within(30, () => Kvctl.Run(_nodes[0].LocalSocket, "node", "safe-to-stop", "n2"), run => run.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(_nodes[0].LocalSocket, "node", "safe-to-stop", "n2"), run => run.ExitCode == 0);
 
         // kvctl runs on the first host.
         async Task<bool> IsFromOwnHostAsync(KvdProcess node, byte[] first)
@@ -77,7 +77,7 @@ internal sealed class ForwardedPortTests
     {
         _routers = [.. _nodes.Select(node => new PortForwarder(node.Endpoint) { RoundTrip = TimeSpan.FromMilliseconds(700) })];
         Form("--secured");
-        KvdCluster.Within(90, () => Kvctl.Run(_nodes[0].LocalSocket, "put", "a", "1"), put => put.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(_nodes[0].LocalSocket, "put", "a", "1"), put => put.ExitCode == 0);
         Kvctl.Run(_nodes[0].LocalSocket, "cluster", "status").Out.ShouldNotContain("silent");
     }
 

@@ -17,7 +17,8 @@ internal sealed class FullNodeTests
     [Test]
     public async Task Other_nodes_still_get_in_and_clients_are_told()
     {
-        using var cluster = new KvdCluster(new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}" }, 16);
+        var variables = new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}" };
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Variables = variables });
         var full = cluster["n3"];
         var idle = new List<RawConnection>();
         for (var i = 0; i < MaxClients; i++) idle.Add(await RawConnection.HandshakeAsync(full));

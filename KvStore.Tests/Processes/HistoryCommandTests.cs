@@ -21,13 +21,13 @@ internal sealed class HistoryCommandTests
     [OneTimeSetUp]
     public void Start()
     {
-        _cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        _cluster = new KvdCluster(ClusterOptions.Default);
         (_overwritten, _kept) = (Put("{etcd}early", "1"), Put("{etcd}early", "2"));
         _withoutHistory = [Try("get", "{etcd}early", "--at", "1"), Try("watch", "{etcd}", "--from", "1")];
         _etcdPort = KvdBinary.FreePort();
         _cluster.Nodes[0].Stop();
         Start(_cluster.Nodes[0]);
-        KvdCluster.Within(60, () => Try("get", "{etcd}early", "--at", "1"), get => get.ExitCode == 0);
+        Eventually.Holds(() => Try("get", "{etcd}early", "--at", "1"), get => get.ExitCode == 0);
         _cluster.WaitUntilWritable();
     }
 
@@ -91,7 +91,7 @@ internal sealed class HistoryCommandTests
         text.Prints("\t4\n").Out
             .ShouldBe("put\t{etcd}w/a\t1\nput\t{etcd}w/ab\t2\ndelete\t{etcd}w/a\tdeleted\nsynced\nput\t{etcd}w/a\t3\nput\t{etcd}w/z\t4\n");
         next.Prints("w/z\n").Out.ShouldBe("synced\nput\t{etcd}w/a\nput\t{etcd}w/z\n");
-        Eventually.Holds(() => EventsOf(json).Count == 4, Patience);
+        Eventually.Holds(() => EventsOf(json).Count == 4);
         EventsOf(json).Select(one => $"{one.GetProperty("event")} {RevisionOf(one) - number} {one.GetProperty("previous")}")
             .ShouldBe(["put 0 {\"utf8\":\"0\"}", "delete 3 {\"utf8\":\"1\"}", "synced 3 ", "put 4 "]);
     }
@@ -155,7 +155,7 @@ internal sealed class HistoryCommandTests
         {
             node.Kill();
             var seen = watch.Out.Length;
-            await Eventually.HoldsAsync(() => Task.FromResult(watch.Out.Length > seen + 50_000), Patience);
+            await Eventually.HoldsAsync(() => Task.FromResult(watch.Out.Length > seen + 50_000));
             Start(node);
             _cluster.WaitUntilWritable();
         }
@@ -163,12 +163,12 @@ internal sealed class HistoryCommandTests
         await stop.CancelAsync();
         await adding;
         foreach (var node in _cluster.Nodes) node.Kill();
-        await Eventually.HoldsAsync(() => Task.FromResult(EventsOf(watch)[^1].GetProperty("event").GetString() == "stale"), Patience);
+        await Eventually.HoldsAsync(() => Task.FromResult(EventsOf(watch)[^1].GetProperty("event").GetString() == "stale"));
         foreach (var node in _cluster.Nodes) Start(node);
         _cluster.WaitUntilWritable();
         var sum = int.Parse(Run("add", "{etcd}n"), System.Globalization.CultureInfo.InvariantCulture);
         Put("{etcd}n", "end");
-        await Eventually.HoldsAsync(() => Task.FromResult(watch.Out.Contains("\"end\"", StringComparison.Ordinal) && watch.Out.EndsWith('\n')), Patience);
+        await Eventually.HoldsAsync(() => Task.FromResult(watch.Out.Contains("\"end\"", StringComparison.Ordinal) && watch.Out.EndsWith('\n')));
         var puts = EventsOf(watch).FindAll(one => one.GetProperty("event").GetString() == "put");
         puts.Select(put => put.GetProperty("value").GetProperty("utf8").GetString()).ShouldBe([.. Enumerable.Range(0, sum + 1).Select(i => $"{i}"), "end"]);
         (RevisionOf(puts[^1]) - RevisionOf(puts[0])).ShouldBe(sum + 1);

@@ -173,8 +173,8 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         for (var i = 0; i < 20; i++) (await RawConnection.HandshakeAsync(Victim)).Dispose();
 
         // The silent host itself has to wait for a second.
-        KvdCluster.Within(10, () => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(),
-            connection => connection is not null)!.Dispose();
+        Eventually.Holds(() => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(),
+            connection => connection is not null, TimeSpan.FromSeconds(10))!.Dispose();
         silent.ForEach(c => c.Dispose());
     }
 }

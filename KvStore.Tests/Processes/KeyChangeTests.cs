@@ -34,7 +34,7 @@ internal sealed class KeyChangeTests
         load.Done.ShouldBePositive();
 
         await old.DisposeAsync();
-        KvdCluster.Within(10, () => cluster.Operate("token", "rotate", "shop", "--finish"), finished => finished.ExitCode == 0);
+        Eventually.Holds(() => cluster.Operate("token", "rotate", "shop", "--finish"), finished => finished.ExitCode == 0);
         await rotated.PutAsync("a"u8.ToArray(), "c"u8.ToArray());
         (await rotated.GetAsync("a"u8.ToArray())).Value.ToArray().ShouldBe("c"u8.ToArray());
     }
@@ -43,7 +43,7 @@ internal sealed class KeyChangeTests
     [Test]
     public async Task The_cluster_key_is_rotated_and_the_old_one_gives_no_access()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
         var line = cluster.OutputOf("token", "create", "shop");
         await using var load = new Writing(await KvClient.ConnectAsync(line));
         cluster.Operate("cluster", "rotate-key").Out.ShouldContain("sudo kvctl token rotate shop\n");
@@ -64,7 +64,7 @@ internal sealed class KeyChangeTests
         cluster.Nodes[2].Stop();
         cluster.Operate("cluster", "rotate-key", "--finish", "--force").Error.ShouldContain("n3 would be locked out");
         cluster.Nodes[2].Start();
-        KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key", "--finish", "--force"), finished => finished.ExitCode == 0);
+        Eventually.Holds(() => cluster.Operate("cluster", "rotate-key", "--finish", "--force"), finished => finished.ExitCode == 0);
         Kvctl.Run(line, "get", "shop/1").ExitCode.ShouldBe(Unreachable);
         Kvctl.Run(rotated, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(later, "get", "shop/1").Out.ShouldBe("book\n", "its connection string was made with the new key");
@@ -73,25 +73,25 @@ internal sealed class KeyChangeTests
             .ExitCode.ShouldBe(Unauthorized, "the new key is public");
         cluster.Nodes[1].Stop();
         cluster.Nodes[1].Start();
-        KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
+        Eventually.Holds(() => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
     }
 
     /// <summary>The other nodes cannot tell the node anything, because it lacks their key. If they have only lost their data, it is merely cut off.</summary>
     [Test]
     public void A_clone_from_before_the_new_key_takes_no_fast_writes()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
         var old = cluster.Nodes[2];
         old.Stop();
         old.CopyDataTo(cluster.PathOf("copy"));
         old.Start();
-        KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key"), changed => changed.ExitCode == 0);
-        KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key", "--finish"), finished => finished.ExitCode == 0);
+        Eventually.Holds(() => cluster.Operate("cluster", "rotate-key"), changed => changed.ExitCode == 0);
+        Eventually.Holds(() => cluster.Operate("cluster", "rotate-key", "--finish"), finished => finished.ExitCode == 0);
         old.Stop();
         Directory.Delete(old.DataDirectory, recursive: true);
         Directory.Move(cluster.PathOf("copy"), old.DataDirectory);
         old.Start();
-        KvdCluster.Within(30, () => old.Log, log => log.Contains("so it refuses fast writes", StringComparison.Ordinal));
+        Eventually.Holds(() => old.Log, log => log.Contains("so it refuses fast writes", StringComparison.Ordinal));
         var refused = Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s");
         refused.Error.ShouldContain("would never be merged (outcome: not_applied)");
 
@@ -101,12 +101,12 @@ internal sealed class KeyChangeTests
             wiped.Stop();
             Directory.Delete(wiped.DataDirectory, recursive: true);
             wiped.Start();
-            KvdCluster.Within(30, () => Kvctl.Run(wiped.LocalSocket, "cluster", "status"),
+            Eventually.Holds(() => Kvctl.Run(wiped.LocalSocket, "cluster", "status"),
                 status => status.Error.Contains("not_initialized", StringComparison.Ordinal));
         }
 
         old.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s"), put => put.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s"), put => put.ExitCode == 0);
     }
 
     /// <summary>One node is down meanwhile. When it returns, it can learn of the change only from nodes that it may no longer talk to.</summary>
@@ -114,7 +114,7 @@ internal sealed class KeyChangeTests
     [TestCase(2)]
     public async Task An_open_cluster_becomes_a_secured_one_while_its_clients_work(int away)
     {
-        using var cluster = new KvdCluster(16).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Failover).With("shop/1", "book");
         var asked = cluster.Nodes[1];
         Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Error.ShouldContain("begin with 'sudo kvctl token create anybody'");
         await using var load = new Writing(await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [asked.Endpoint] }));
@@ -131,7 +131,7 @@ internal sealed class KeyChangeTests
         Kvctl.Run(asked.LocalSocket, "token", "revoke", "anybody").ExitCode.ShouldBe(0);
         Kvctl.Run(asked.Endpoint, "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
         cluster.Nodes[away].Start();
-        KvdCluster.Within(30, () => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);
         Kvctl.Run(cluster.Nodes[away].Endpoint, "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
 
         // The first key went over the network in the clear.
@@ -142,7 +142,7 @@ internal sealed class KeyChangeTests
             result.ExitCode.ShouldBe(0, $"{string.Join(" ", words)}: {result}\n{string.Join("\n-----\n", cluster.Nodes.Select(node => node.Log))}");
         }
 
-        KvdCluster.Within(30, () => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);
     }
 
     /// <summary>Writes sequentially until the test stops it.</summary>

@@ -20,7 +20,7 @@ internal sealed class KillUnderLoadTests
     [Test]
     public async Task Nothing_acknowledged_is_missing_after_kill_9_of_a_primary()
     {
-        using var cluster = new KvdCluster(64);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Partitions = 64 });
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         var acknowledged = new ConcurrentDictionary<string, int>();
         var maybe = new ConcurrentDictionary<string, int>();
@@ -28,14 +28,14 @@ internal sealed class KillUnderLoadTests
         using var stop = new CancellationTokenSource();
         var loops = Enumerable.Range(0, Clients).Select(i => Task.Run(() => WriteAsync(i))).ToArray();
 
-        Eventually.Holds(() => Volatile.Read(ref writes) > 2_000, TimeSpan.FromSeconds(30));
+        Eventually.Holds(() => Volatile.Read(ref writes) > 2_000);
         cluster.Nodes[0].Kill();
         var killed = DateTime.UtcNow;
         var before = Volatile.Read(ref writes);
         await FirstSuccessOnEveryPartition(client);
         var gap = DateTime.UtcNow - killed;
         await TestContext.Out.WriteLineAsync($"strong writes on every partition {gap.TotalSeconds:0.00} s after the kill");
-        Eventually.Holds(() => Volatile.Read(ref writes) > before + 2_000, TimeSpan.FromSeconds(30));
+        Eventually.Holds(() => Volatile.Read(ref writes) > before + 2_000);
         await stop.CancelAsync();
         await Task.WhenAll(loops);
         gap.ShouldBeLessThan(TimeSpan.FromSeconds(10));

@@ -12,7 +12,7 @@ internal sealed class KvctlTests
     private KvdCluster _cluster = null!;
 
     [OneTimeSetUp]
-    public void Start() => _cluster = new KvdCluster(64);
+    public void Start() => _cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();
@@ -89,7 +89,7 @@ internal sealed class KvctlTests
         Run("put", "ttl", "v", "--ttl", "400ms", "--strong", "--json").ExitCode.ShouldBe(0);
         Run("get", "ttl", "--quorum", "--json").Json.GetProperty("expires_at").GetString().ShouldNotBeNull();
         foreach (var node in _cluster.Nodes)
-            KvdCluster.Within(10, () => Kvctl.Run(node.Endpoint, "get", "ttl"), r => r.ExitCode == 3);
+            Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", "ttl"), r => r.ExitCode == 3, TimeSpan.FromSeconds(10));
     }
 
     [Test]

@@ -1,6 +1,5 @@
-using System.Diagnostics;
-using System.Runtime.ExceptionServices;
 using KvStore.Daemon.Config;
+using KvStore.Tests.Harness;
 using NUnit.Framework;
 using Shouldly;
 
@@ -9,48 +8,31 @@ namespace KvStore.Tests.Processes;
 /// <summary>A cluster of real nodes on loopback, in a temporary directory that is deleted with them.</summary>
 internal sealed class KvdCluster : IDisposable
 {
-    /// <summary>
-    /// A long election timeout, for tests in which no node dies. A busy machine may starve a node for a second, and an election would fail writes.
-    /// </summary>
-    public static readonly IReadOnlyDictionary<string, string> PatientNodes = new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "10s" };
-
     /// <summary>The exit code of `kvctl cluster status` for a degraded cluster.</summary>
     private const int Degraded = 10;
 
     private const int Usage = 2;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
-
-    private volatile bool _failing;
-    private readonly string? _fixture = TestContext.CurrentContext.Test.ClassName;
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private readonly ClusterOptions _options;
-
-    public KvdCluster(int partitions)
-        : this(new ClusterOptions { Partitions = partitions })
-    {
-    }
-
-    public KvdCluster(IReadOnlyDictionary<string, string> variables, int partitions)
-        : this(new ClusterOptions { Variables = variables, Partitions = partitions })
-    {
-    }
 
     public KvdCluster(ClusterOptions options)
     {
         _options = options;
-        AppDomain.CurrentDomain.FirstChanceException += OnThrown;
-        Variables = options.Variables?.ToDictionary() ?? [];
+        Variables = options.HasFailover ? [] : KvdProcess.Patient.ToDictionary();
+        foreach (var (name, value) in options.Variables) Variables[name] = value;
         Nodes = [.. Enumerable.Range(1, options.Nodes).Select(number => NewNode($"n{number}", options.Program))];
         try
         {
             if (options.IsStatic) Configure();
             else Bootstrap();
         }
-        catch
+        catch (Exception failure)
         {
             // The caller gets no cluster that it could dispose of.
             Dispose();
+            if (TestProcesses.CurrentTest is { IsSuite: true } fixture)
+                throw new AssertionException(Evidence.Save(fixture) + failure.Message, failure);
             throw;
         }
     }
@@ -65,25 +47,11 @@ internal sealed class KvdCluster : IDisposable
 
     public string Endpoints => string.Join(',', Nodes.Select(n => n.Endpoint));
 
-    /// <summary>Repeats until the result satisfies the condition. A failure shows the last result.</summary>
-    public static T Within<T>(int seconds, Func<T> attempt, Func<T, bool> condition)
-    {
-        var stopwatch = Stopwatch.StartNew();
-        foreach (var result in Eventually.Poll(attempt))
-        {
-            if (condition(result)) return result;
-            if (stopwatch.Elapsed.TotalSeconds >= seconds)
-                throw new AssertionException($"not within {seconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
-        }
-
-        throw new UnreachableException();
-    }
-
     /// <summary>Waits until every partition has a primary, though a node may be missing.</summary>
-    public void WaitUntilLed() => Until(Status, IsLed);
+    public void WaitUntilLed() => Eventually.Holds(Status, IsLed);
 
     /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
-    public void WaitUntilWritable() => Until(Status, IsWritable);
+    public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
 
     /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>
     /// <param name="sockets">The local sockets of running nodes.</param>
@@ -110,18 +78,16 @@ internal sealed class KvdCluster : IDisposable
     {
         var others = Nodes.Where(other => other != node).ToList();
         foreach (var other in others) other.Kill();
-        Within(30, () => Kvctl.Run(node.Endpoint, "put", key, value, "--fast"), put => put.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "put", key, value, "--fast"), put => put.ExitCode == 0);
         node.Kill();
-        foreach (var other in others) other.Start();
+        KvdProcess.Start(others);
         WaitUntilLed();
     }
 
     /// <summary>Restarts a node with another program, as the manual describes it.</summary>
     public void Restart(KvdProcess node, string program)
     {
-        // A node that is still down is safe to stop, too. But SIGTERM would end its process before that has a handler, with status 143.
-        Within(60, () => Kvctl.Run(node.LocalSocket, "cluster", "members"), members => members.ExitCode == 0);
-        Within(60, () => Kvctl.Run(node.LocalSocket, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
         node.Stop().ShouldBe(0);
         node.Program = program;
         node.Start();
@@ -140,7 +106,7 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Starts the listed nodes of a static cluster, and waits until it is healthy.</summary>
     public KvdCluster Start()
     {
-        foreach (var node in Nodes.Take(3)) node.Start();
+        KvdProcess.Start(Nodes.Take(3));
         Done("cluster", "status", "--wait", "90s");
         return this;
     }
@@ -159,7 +125,7 @@ internal sealed class KvdCluster : IDisposable
     public ProcessResult Done(params string[] words)
     {
         var result = Operate(words);
-        result.ExitCode.ShouldBe(0, $"{result}\n{KvdProcess.DescribeAll()}");
+        result.ExitCode.ShouldBe(0, $"{result}");
         return result;
     }
 
@@ -177,7 +143,7 @@ internal sealed class KvdCluster : IDisposable
     {
         var connection = OutputOf("token", "create", name, "--prefix", $"{name}/");
         foreach (var node in Nodes)
-            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains($"{name}/", StringComparison.Ordinal));
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains($"{name}/", StringComparison.Ordinal));
         return connection;
     }
 
@@ -185,9 +151,8 @@ internal sealed class KvdCluster : IDisposable
 
     public void Dispose()
     {
-        AppDomain.CurrentDomain.FirstChanceException -= OnThrown;
-        if (_failing)
-            foreach (var node in Nodes) TestContext.Out.WriteLine($"--- {node.Name}\n{node.Log}");
+        foreach (var node in Nodes) node.KeepStatus();
+        SupervisedAttribute.ReportFailedSetUp();
         foreach (var node in Nodes) node.Dispose();
         Directory.Delete(_directory, true);
     }
@@ -201,7 +166,7 @@ internal sealed class KvdCluster : IDisposable
 
     private void Bootstrap()
     {
-        foreach (var node in Nodes) node.Start();
+        KvdProcess.Start(Nodes);
         Form([.. Nodes.Select(node => node.LocalSocket)], _options.Partitions, _options.IsSecured ? ["--secured"] : []);
         WaitUntilWritable();
     }
@@ -223,37 +188,8 @@ internal sealed class KvdCluster : IDisposable
     /// <param name="endpoints">Returns the endpoints for each attempt.</param>
     public static ProcessResult Retry(Func<string> endpoints, params string[] order)
     {
-        var result = Within(60, () => Kvctl.Run(endpoints(), order), r => r.ExitCode is 0 or Usage);
+        var result = Eventually.Holds(() => Kvctl.Run(endpoints(), order), r => r.ExitCode is 0 or Usage);
         return result.ExitCode == 0 ? result : throw new AssertionException($"refused for good: {result}");
-    }
-
-    /// <summary>
-    /// Notes a failed assertion, so that <see cref="Dispose"/> prints the logs: NUnit knows the result of a test only after its `using` has ended.
-    /// The event is process-wide, so it also reports the failures of fixtures that run in parallel.
-    /// </summary>
-    private void OnThrown(object? sender, FirstChanceExceptionEventArgs e)
-    {
-        if (e.Exception is AssertionException or ShouldAssertException && TestContext.CurrentContext.Test.ClassName == _fixture) _failing = true;
-    }
-
-    /// <summary>
-    /// Repeats until the result satisfies the condition, for as long as the nodes make progress, because a busy machine can delay them for any time.
-    /// Fails when no node has logged anything, and no partition has gained or lost its primary, for <see cref="Timeout"/>.
-    /// </summary>
-    private void Until(Func<ProcessResult> attempt, Func<ProcessResult, bool> condition)
-    {
-        var before = "";
-        var still = Stopwatch.StartNew();
-        foreach (var result in Eventually.Poll(attempt))
-        {
-            if (condition(result)) return;
-            if (result.ExitCode == Usage) throw new AssertionException($"refused for good: {result}");
-            var now = $"{result.ExitCode} {WithoutPrimary(result)} {string.Join(' ', Nodes.Select(n => $"{n.IsRunning} {n.Log.Length}"))}";
-            if (now != before) still.Restart();
-            before = now;
-            if (still.Elapsed > Timeout)
-                throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
-        }
     }
 
     /// <summary>Whether a JSON status says that every partition has a primary and all nodes are up. They may be slow on a busy machine.</summary>

@@ -11,8 +11,8 @@ internal sealed class KvdClusterTests
     public void A_cluster_that_cannot_be_set_up_leaves_no_process_behind()
     {
         var mark = Guid.NewGuid().ToString("N");
-        Should.Throw<AssertionException>(() => new KvdCluster(new Dictionary<string, string> { ["MARK"] = mark }, partitions: 17))
-            .Message.ShouldContain("refused for good");
+        var options = new ClusterOptions { Partitions = 17, Variables = new Dictionary<string, string> { ["MARK"] = mark } };
+        Should.Throw<AssertionException>(() => new KvdCluster(options)).Message.ShouldContain("refused for good");
         Directory.EnumerateDirectories("/proc").Where(process => EnvironmentOf(process).Contains(mark, StringComparison.Ordinal)).ShouldBeEmpty();
     }
 

@@ -1,25 +1,44 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Tests.Harness;
 using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
 /// <summary>One real kvd with a data directory and ports of its own.</summary>
-internal sealed class KvdProcess(string name, string directory, IReadOnlyDictionary<string, string> environment) : IDisposable
+internal sealed class KvdProcess : ITestProcess, IDisposable
 {
-    /// <summary>The nodes that were started and are not disposed, with the id of their test.</summary>
-    private static readonly ConcurrentDictionary<KvdProcess, string> Started = new();
+    /// <summary>A long election timeout. A busy machine may starve a node for a second, and an election fails writes.</summary>
+    public static readonly IReadOnlyDictionary<string, string> Patient =
+        new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "10s" };
 
+    /// <summary>The nodes n1, n2 and n3 see so many processors, and so differ in their event loops and threads.</summary>
+    private static readonly int[] s_processorCounts = [16, 1, 64];
+
+    /// <summary>The status for a bug, and those of SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.</summary>
+    private static readonly int[] s_crashStatuses = [1, 132, 133, 134, 135, 136, 139];
+
+    private readonly IReadOnlyDictionary<string, string> _variables;
     private readonly StringBuilder _log = new();
     private Process? _process;
     private int _logOfEarlierStarts;
+    private string? _earlierCrash;
+    private string? _keptStatus;
 
-    public string Name { get; } = name;
+    /// <param name="variables">Settings as KVD_SECTION__NAME. Each start reads them again.</param>
+    public KvdProcess(string name, string directory, IReadOnlyDictionary<string, string>? variables = null)
+    {
+        Name = name;
+        DataDirectory = Path.Combine(directory, name);
+        _variables = variables ?? new Dictionary<string, string>();
+        TestProcesses.Add(this);
+    }
 
-    public string DataDirectory { get; } = Path.Combine(directory, name);
+    public string Name { get; }
+
+    public string DataDirectory { get; }
 
     public string LocalSocket => Path.Combine(DataDirectory, "kvd.sock");
 
@@ -55,13 +74,19 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         }
     }
 
-    /// <summary>One line for each node of the current test: whether it runs, and the last line of its log.</summary>
-    public static string DescribeAll() => string.Concat(
-        from started in Started
-        where started.Value == TestContext.CurrentContext.Test.ID
-        let node = started.Key
-        orderby node.Name
-        select $"{node.Name} {(node.IsRunning ? "runs" : $"has exited with {node.ExitCode}")}: {node.Log.TrimEnd().Split('\n')[^1]}\n");
+    public string? Crash => _process is { HasExited: true, ExitCode: var status } && s_crashStatuses.Contains(status)
+        ? $"{Name} has crashed with status {status}."
+        : _earlierCrash;
+
+    private string LogOfThisStart => Log[_logOfEarlierStarts..];
+
+    /// <summary>Starts the nodes at the same time, and waits until all of them listen.</summary>
+    public static void Start(IEnumerable<KvdProcess> nodes)
+    {
+        var all = nodes.ToList();
+        all.ForEach(node => node.Launch());
+        all.ForEach(node => node.WaitUntilListening());
+    }
 
     /// <summary>Returns the value of a metric from GET /metrics.</summary>
     public async Task<double> MetricAsync(string metric)
@@ -72,7 +97,15 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         return double.Parse(line[(metric.Length + 1)..], CultureInfo.InvariantCulture);
     }
 
+    /// <summary>Starts the node, and waits until it listens. A member has opened its store by then.</summary>
     public void Start(params string[] more)
+    {
+        Launch(more);
+        WaitUntilListening();
+    }
+
+    /// <summary>Starts the process, and returns at once. It is for tests of a start that fails, or is under way.</summary>
+    public void Launch(params string[] more)
     {
         string[] arguments =
         [
@@ -80,21 +113,38 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
             .. Flag("--http", HttpPort), .. Flag("--api", ApiPort), .. Flag("--etcd", EtcdPort), .. more,
         ];
         var start = new ProcessStartInfo(Program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (var (variable, value) in environment) start.Environment[variable] = value;
+        start.Environment["DOTNET_PROCESSOR_COUNT"] = $"{s_processorCounts[(Name[^1] - 1) % s_processorCounts.Length]}";
+        foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
+        else if (!IsRunning) WaitForExit();
+        _earlierCrash = Crash;
         _logOfEarlierStarts = Log.Length;
         _process = Process.Start(start)!;
-        Started[this] = TestContext.CurrentContext.Test.ID;
         _process.OutputDataReceived += (_, line) => Append(line.Data);
         _process.ErrorDataReceived += (_, line) => Append(line.Data);
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
     }
 
-    /// <summary><see cref="Start"/> returns at once. Call this before a command that is not repeated.</summary>
-    public void WaitUntilListening() =>
-        KvdCluster.Within(60, () => Log[_logOfEarlierStarts..], log => log.Contains(" listens on ", StringComparison.Ordinal));
+    /// <summary>Waits until the process has exited and its log is complete. Returns the exit status.</summary>
+    public int WaitForExit()
+    {
+        if (!_process!.WaitForExit(Eventually.Deadline)) throw new TimeoutException($"{Name} has not exited");
+        _process.WaitForExit();
+        return ExitCode;
+    }
+
+    public string Status()
+    {
+        if (_keptStatus is not null) return _keptStatus;
+        if (!IsRunning) return _process is null ? "never started" : $"exited with status {ExitCode}";
+        var status = Kvctl.Run(LocalSocket, "cluster", "status", "--timeout", "5s");
+        return $"running\n{status.Out}{status.Error}";
+    }
+
+    /// <summary>Records the status before the disposal. NUnit knows only afterwards whether the test has failed.</summary>
+    public void KeepStatus() => _keptStatus = Status();
 
     /// <summary>Copies the data directory, except the socket and the lock file, which a process may hold.</summary>
     public void CopyDataTo(string directory)
@@ -125,21 +175,33 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         if (!_process!.WaitForExit(30_000))
         {
             Kill();
-            throw new TimeoutException($"{Name} did not stop within 30 s of SIGTERM\n{Log}");
+            throw new TimeoutException($"{Name} did not stop within 30 s of SIGTERM");
         }
 
-        return _process.ExitCode;
+        return WaitForExit();
     }
 
     public void Dispose()
     {
-        Started.TryRemove(this, out _);
+        KeepStatus();
         AppDomain.CurrentDomain.ProcessExit -= OnExit;
         Kill();
-        _process?.Dispose();
+        _earlierCrash = Crash;
+
+        // A wait on another thread may still be reading the process, so the finalizer releases it.
+        _process = null;
     }
 
     private static string[] Flag(string name, int? port) => port is null ? [] : [name, $"127.0.0.1:{port}"];
+
+    private void WaitUntilListening()
+    {
+        Eventually.Holds(() => Listens() || !IsRunning, what: $"{Name} listens");
+        if (Listens()) return;
+        throw new AssertionException($"{Name} has exited with status {WaitForExit()} during its start\n{LogOfThisStart}");
+
+        bool Listens() => LogOfThisStart.Contains($"node {Name} listens on ", StringComparison.Ordinal);
+    }
 
     private void OnExit(object? sender, EventArgs e) => Kill();
 

@@ -17,7 +17,7 @@ internal sealed class LargeAnswersTests
     [Test]
     public async Task The_first_gets_of_a_connection_are_queued_and_served_by_any_node()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         var key = "large"u8.ToArray();
         await using (var writer = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster.Nodes[0].Endpoint] }))
         {

@@ -16,7 +16,7 @@ internal sealed class LateRequestTests
     [Test]
     public async Task A_write_that_waits_beyond_its_deadline_has_no_effect()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster.Nodes[0].Endpoint], CoordinatorOnly = true });
         var gets = GetInVain(client, 400);
         await Should.ThrowAsync<KvException>(async () =>
@@ -32,7 +32,7 @@ internal sealed class LateRequestTests
     [Test]
     public async Task Gets_that_wait_do_not_block_other_requests()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster.Nodes[0].Endpoint], CoordinatorOnly = true });
         var gets = GetInVain(client, 200);
         (await client.PutAsync(s_key, "now"u8.ToArray(), WriteOptions.Fast)).Outcome.ShouldBe(Outcome.Applied);

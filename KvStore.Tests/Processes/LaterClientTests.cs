@@ -16,7 +16,7 @@ internal sealed class LaterClientTests
     [Test]
     public async Task Is_told_what_a_node_does_not_know()
     {
-        using var cluster = new KvdCluster(64);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
         cluster.WaitUntilWritable();
         using var connection = await RawConnection.OpenAsync(cluster.Nodes[0]);
         var ack = HelloAck.Decode(await connection.AskAsync(FrameType.Hello, output =>

@@ -22,7 +22,7 @@ internal sealed class LeavingNodeTests
     [Test]
     public async Task A_node_joins_and_leaves_under_load()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         await using var load = await SteadyLoad.StartAsync(cluster);
         load.Advance(200);
         cluster.Add("n4");
@@ -35,11 +35,11 @@ internal sealed class LeavingNodeTests
         left.ExitCode.ShouldBe(0, left.Error);
         left.Out.ShouldContain("n4 leaves: done after");
         load.Advance(200);
-        KvdCluster.Within(30, () => cluster["n4"].IsRunning, isRunning => !isRunning);
+        cluster["n4"].WaitForExit();
         cluster["n4"].ExitCode.ShouldBe(0, cluster["n4"].Log);
-        KvdCluster.Within(5, () => cluster["n4"].Log, log => log.Contains("n4 was removed from the cluster", StringComparison.Ordinal));
+        Eventually.Holds(() => cluster["n4"].Log, log => log.Contains("n4 was removed from the cluster", StringComparison.Ordinal));
         await ShouldBeTrueAsync(await Task.WhenAll(guests), cluster);
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0)
+        Eventually.Holds(() => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0)
             .Out.ShouldStartWith("healthy: all 3 nodes are up");
     }
 

@@ -25,16 +25,16 @@ internal sealed class LocalSocketTests
     [Test]
     public async Task It_belongs_to_the_user_and_group_of_the_node_and_works_after_a_kill()
     {
-        using var node = new KvdProcess("n1", _directory, new Dictionary<string, string>());
+        using var node = new KvdProcess("n1", _directory);
         var path = Path.Combine(node.DataDirectory, "kvd.sock");
         node.Start();
-        await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
+        await Eventually.HoldsAsync(() => AnswersAsync(path));
         File.GetUnixFileMode(path).ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite);
         Kvctl.Run(path, "get", "key").Error.ShouldContain("not a member of a cluster yet");
         node.Kill();
         File.Exists(path).ShouldBeTrue();
         node.Start();
-        await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
+        await Eventually.HoldsAsync(() => AnswersAsync(path));
 
         // The node may still be starting, and then it stops by another path.
         node.Stop().ShouldBe(0, node.Log);
@@ -65,11 +65,11 @@ internal sealed class LocalSocketTests
     [Test]
     public void A_path_that_is_too_long_is_refused_with_the_remedy()
     {
-        using var node = new KvdProcess("n1", Path.Combine(_directory, new string('d', 100)), new Dictionary<string, string>());
-        node.Start();
-        KvdCluster.Within(20, () => node.IsRunning, isRunning => !isRunning);
+        using var node = new KvdProcess("n1", Path.Combine(_directory, new string('d', 100)));
+        node.Launch();
+        node.WaitForExit();
         node.ExitCode.ShouldBe(78, node.Log);
-        KvdCluster.Within(5, () => node.Log,
+        Eventually.Holds(() => node.Log,
             log => log.Contains("the path of a socket at most 107; set a shorter path with node.data_dir (--data-dir)", StringComparison.Ordinal));
     }
 

@@ -45,7 +45,7 @@ internal sealed class LongRunningClientTests : IDisposable
         },
     };
 
-    private readonly KvdCluster _cluster = new(ClusterOptions.Static with { Nodes = 4 });
+    private readonly KvdCluster _cluster = new(ClusterOptions.Static with { Nodes = 4, HasFailover = true });
     private readonly string[] _api = [.. Enumerable.Range(0, 4).Select(_ => $"127.0.0.1:{KvdBinary.FreePort()}")];
     private readonly string[] _etcd = [.. Enumerable.Range(0, 4).Select(_ => $"127.0.0.1:{KvdBinary.FreePort()}")];
     private RunningClients? _clients;
@@ -74,7 +74,7 @@ internal sealed class LongRunningClientTests : IDisposable
         Start(0, 1, 2);
         var token = _cluster.Done("token", "create", "app").Out.Trim();
         _cluster.Done("put", RunningClients.Key, "first");
-        KvdCluster.Within(60, () => _cluster.Operate("get", RunningClients.Key, "--at", "1", "--default", ""), history => history.ExitCode == 0);
+        Eventually.Holds(() => _cluster.Operate("get", RunningClients.Key, "--at", "1", "--default", ""), history => history.ExitCode == 0);
         _clients = new RunningClients(_cluster, token, [.. _api.Select(host => $"http://{host}")], [.. _etcd.Select(host => $"http://{host}")]);
         Check([]);
         Run(operation);
@@ -91,7 +91,7 @@ internal sealed class LongRunningClientTests : IDisposable
                 break;
             case "join":
                 Start(3);
-                KvdCluster.Within(120, () => _cluster.Operate("op", "list"), list => list.Out.Contains(" done "));
+                Eventually.Holds(() => _cluster.Operate("op", "list"), list => list.Out.Contains(" done "));
                 break;
             case "replace":
                 _cluster.Nodes[0].Kill();
@@ -131,7 +131,7 @@ internal sealed class LongRunningClientTests : IDisposable
             _cluster.Destroy();
             _cluster.Variables[Settings.Partitions.EnvironmentVariable] = partitions;
             Start(0, 1, 2);
-            KvdCluster.Within(60, () => watch.Log()[seen..], log => log.Contains("its snapshot is not restored yet"));
+            Eventually.Holds(() => watch.Log()[seen..], log => log.Contains("its snapshot is not restored yet"));
             _cluster.Done("snapshot", "restore", _cluster.PathOf(partitions));
             Check(s_table["restore"]);
         }
@@ -162,6 +162,6 @@ internal sealed class LongRunningClientTests : IDisposable
         foreach (var client in _clients.All) client.Log().ShouldNotMatch("V=missing|(^|\n)delete", client.Name);
 
         static void Await(RunningClient client, Func<RunningClient, bool> condition) =>
-            KvdCluster.Within(60, () => (Holds: condition(client), client.Name, client.Error(), client.Log()), state => state.Holds);
+            Eventually.Holds(() => (Holds: condition(client), client.Name, client.Error(), client.Log()), state => state.Holds);
     }
 }

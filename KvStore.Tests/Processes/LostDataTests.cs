@@ -14,7 +14,7 @@ internal sealed class LostDataTests
     [Test]
     public void A_node_whose_disk_died_is_replaced_by_itself_with_an_empty_one()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var node = cluster["n3"];
         node.Kill();
@@ -26,19 +26,19 @@ internal sealed class LostDataTests
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldBe("v\n");
 
         // The node's old disk might turn up again.
-        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
         Told(Kvctl.Run(node.Endpoint, "gc", "forget", "3")).ShouldContain("no longer kept for n3 (node 3)");
-        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"),
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "gc", "why"),
             why => why.Out.StartsWith("Nothing blocks garbage collection", StringComparison.Ordinal));
     }
 
     [Test]
     public void With_two_of_three_disks_lost_the_cluster_recovers_from_the_third()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var left = cluster["n1"];
-        KvdCluster.Within(10, () => Kvctl.Run(left.Endpoint, "get", "key", "--local"), read => read.Out == "v\n");
+        Eventually.Holds(() => Kvctl.Run(left.Endpoint, "get", "key", "--local"), read => read.Out == "v\n");
         foreach (var node in cluster.Nodes.Skip(1))
         {
             node.Kill();
@@ -46,7 +46,7 @@ internal sealed class LostDataTests
         }
 
         AwaitStatus(left, "n2 and n3 may still be running", "'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
-        KvdCluster.Within(30, () => Told(Kvctl.Run(left.LocalSocket, "cluster", "replace", "n2")),
+        Eventually.Holds(() => Told(Kvctl.Run(left.LocalSocket, "cluster", "replace", "n2")),
             said => said.Contains("no node can join now: n2 cannot be reached", StringComparison.Ordinal));
         Kvctl.Run(left.Endpoint, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").Error.ShouldContain("through its local socket");
         Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--yes")
@@ -55,10 +55,10 @@ internal sealed class LostDataTests
             .Error.ShouldContain("n1 is this node itself");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--plan")).ShouldSatisfyAllConditions(
             said => said.ShouldContain("n1            16  2"), said => said.ShouldContain("Nothing was changed"));
-        KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "put", "alone", "v", "--fast"), put => put.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(left.Endpoint, "put", "alone", "v", "--fast"), put => put.ExitCode == 0);
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("16 of 16 partitions recover from");
         Kvctl.Run(left.Endpoint, "get", "alone").Out.ShouldBe("v\n");
-        KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
+        Eventually.Holds(() => Kvctl.Run(left.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
         AwaitStatus(left, "n2 is lost, n3 is lost", "refuse strong writes");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("Already done");
 
@@ -79,7 +79,7 @@ internal sealed class LostDataTests
     [Test]
     public void All_hosts_are_restored_from_last_nights_images([Values] bool isKilled)
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         foreach (var node in cluster.Nodes)
         {
             for (var i = 0; i < 20; i++) Put(cluster.Endpoints, $"k{i}", $"before {node.Name}");
@@ -104,7 +104,7 @@ internal sealed class LostDataTests
         var recovery = Task.Run(() => Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--yes"));
         if (isKilled)
         {
-            Eventually.Holds(() => cluster["n1"].Log.Contains("n3 continues with 16 partitions", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
+            Eventually.Holds(() => cluster["n1"].Log.Contains("n3 continues with 16 partitions", StringComparison.Ordinal));
             cluster["n3"].Kill();
             cluster["n3"].Start();
         }
@@ -118,7 +118,7 @@ internal sealed class LostDataTests
     [Test]
     public void Diverged_logs_wait_for_an_operator()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var witness = cluster["n1"];
         Fork(cluster, firstWrites: 100, secondWrites: 10);
         for (var i = 0; i < 10; i++) AwaitApplied(cluster["n2"], $"k{i}");
@@ -136,15 +136,15 @@ internal sealed class LostDataTests
         string[] saved = [ExportAlone(witness), ExportAlone(cluster["n2"])];
         saved[0].AsSpan().Count("first history").ShouldBe(100);
         saved[1].AsSpan().Count("second history").ShouldBe(10);
-        foreach (var node in cluster.Nodes) node.Start();
+        KvdProcess.Start(cluster.Nodes);
         AwaitStatus(witness, "'sudo kvctl cluster recover --plan'");
-        Told(KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0))
+        Told(Eventually.Holds(() => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0))
             .ShouldContain("drops acknowledged writes of both");
         AwaitStatus(witness, "degraded", "n3 ran on an old copy", "all 3 nodes are up", "'sudo kvctl cluster acknowledge'");
         witness.MetricAsync("kvd_rolled_back_nodes").GetAwaiter().GetResult().ShouldBe(1);
         Kvctl.Run(witness.LocalSocket, "cluster", "acknowledge").Out.ShouldContain("no longer reports that n3");
         cluster.WaitUntilWritable();
-        KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0)
+        Eventually.Holds(() => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0)
             .Out.ShouldContain("identical and intact");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
         foreach (var records in saved)
@@ -154,7 +154,7 @@ internal sealed class LostDataTests
         string ExportAlone(KvdProcess node)
         {
             node.Start();
-            var export = KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "export", "--local"), result => result.ExitCode == 0);
+            var export = Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "export", "--local"), result => result.ExitCode == 0);
             node.Stop();
             export.Error.ShouldContain("may be stale");
             return export.Out;
@@ -167,14 +167,14 @@ internal sealed class LostDataTests
     [Test]
     public void A_node_with_a_diverged_log_keeps_it()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var (witness, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         Fork(cluster, firstWrites: 100, secondWrites: 1);
 
         // Entries of a later term get the indexes of the entries that n1 has.
         foreach (var other in others) other.Stop();
-        foreach (var other in others) other.Start();
-        KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"),
+        KvdProcess.Start(others);
+        Eventually.Holds(() => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"),
             bench => bench.ExitCode == 0);
         others[1].Stop();
         others[1].Start();
@@ -184,38 +184,38 @@ internal sealed class LostDataTests
 
         foreach (var node in cluster.Nodes) node.Stop();
         witness.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
+        Eventually.Holds(() => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
     }
 
     [Test]
     public void A_replaced_node_proves_that_a_member_was_rolled_back_and_keeps_its_data()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var (witness, member) = (cluster["n1"], cluster["n2"]);
         Fork(cluster, firstWrites: 10, secondWrites: 1);
-        using var successor = new KvdProcess("n4", Path.GetDirectoryName(witness.DataDirectory)!, new Dictionary<string, string>());
+        using var successor = new KvdProcess("n4", Path.GetDirectoryName(witness.DataDirectory)!);
         successor.Start();
         Replace("n1", member, successor);
 
         witness.Start();
         AwaitStatus(member, "degraded", "n3 ran on an old copy", "'sudo kvctl cluster acknowledge'");
-        KvdCluster.Within(30, () => witness.Log, log => log.Contains("only this node may have some acknowledged writes", StringComparison.Ordinal));
+        Eventually.Holds(() => witness.Log, log => log.Contains("only this node may have some acknowledged writes", StringComparison.Ordinal));
         witness.Log.ShouldNotContain("empty its data directory");
 
         foreach (var node in cluster.Nodes.Append(successor)) node.Stop();
         witness.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("first history") == 10);
+        Eventually.Holds(() => Kvctl.Run(witness.LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("first history") == 10);
     }
 
     /// <summary>The other hosts hang while an operator declares them lost. They have all strong writes.</summary>
     [Test]
     public void A_node_that_was_recovered_alone_by_mistake_yields_to_the_majority()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var (lone, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         foreach (var other in others) other.Signal(19);
-        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+        Eventually.Holds(() => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         foreach (var other in others) other.Signal(18);
         AwaitStatus(others[0], "n1 is quarantined, because the others continue without it", "'A recover by mistake'");
@@ -245,13 +245,13 @@ internal sealed class LostDataTests
     [Test]
     public void Nodes_that_were_declared_lost_keep_their_data_when_they_return()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var (lone, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         foreach (var other in others) other.Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+        Eventually.Holds(() => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
-        foreach (var other in others) other.Start();
+        KvdProcess.Start(others);
         AwaitStatus(others[0], "n2 is quarantined, because the others continue without it, n3 is quarantined, because the others continue without it",
             "Before you delete any data");
         AwaitStatus(lone, "n2 was declared lost, but is running and may have newer writes", "n3 was declared lost, but is running and may have newer writes",
@@ -266,7 +266,7 @@ internal sealed class LostDataTests
             other.Start();
         }
 
-        KvdCluster.Within(30, () => Kvctl.Run(others[0].Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
+        Eventually.Holds(() => Kvctl.Run(others[0].Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
     }
 
     /// <summary>
@@ -275,60 +275,60 @@ internal sealed class LostDataTests
     [Test]
     public void Two_nodes_that_declared_each_other_lost_keep_their_data()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var (first, second) = (cluster["n1"], cluster["n2"]);
         cluster["n3"].Kill();
         second.Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(first.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+        Eventually.Holds(() => Kvctl.Run(first.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         first.Kill();
         second.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"),
+        Eventually.Holds(() => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         first.Start();
         AwaitStatus(first, "n2 was declared lost, but is running and may have newer writes", "Before you delete any data");
         AwaitStatus(second, "n1 was declared lost, but is running and may have newer writes", "Before you delete any data");
-        KvdCluster.Within(30, () => Kvctl.Run(first.Endpoint, "op", "pause"), paused => paused.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(first.Endpoint, "op", "pause"), paused => paused.ExitCode == 0);
         AwaitStatus(second, "n2 is quarantined, because the others continue without it", "Before you delete any data");
 
         // The operator follows the runbook.
         first.Stop();
         second.Stop().ShouldBe(0, second.Log);
         second.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(second.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
+        Eventually.Holds(() => Kvctl.Run(second.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
     }
 
     /// <summary>One of the members that the node knew has left too.</summary>
     [Test]
     public void A_node_that_was_removed_while_it_was_down_says_so_and_exits([Values] bool isCorrupt)
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var away = cluster["n2"];
         away.Kill();
         cluster.Add("n4");
         cluster.Add("n5");
         foreach (var name in (string[])["n2", "n1"])
-            KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
+            Eventually.Holds(() => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
         if (isCorrupt) Directory.Delete(Path.Combine(away.DataDirectory, "wal"), recursive: true);
-        away.Start();
-        KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
+        away.Launch();
+        away.WaitForExit();
         away.ExitCode.ShouldBe(0, away.Log);
-        KvdCluster.Within(5, () => away.Log, log => log.Contains("kvd: n2 was removed from the cluster", StringComparison.Ordinal));
+        Eventually.Holds(() => away.Log, log => log.Contains("kvd: n2 was removed from the cluster", StringComparison.Ordinal));
     }
 
     /// <summary>n2 has a fast write that no other node has.</summary>
     [Test]
     public void What_only_a_removed_node_has_reaches_the_others_when_it_starts_once_more()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var away = cluster["n2"];
         cluster.PutAlone(away, "alone", "v");
         cluster.Add("n4");
-        KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", "n2"), left => left.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", "n2"), left => left.ExitCode == 0);
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").ExitCode.ShouldNotBe(0);
-        away.Start();
-        KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
+        away.Launch();
+        away.WaitForExit();
         away.ExitCode.ShouldBe(0, away.Log);
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", away.Log);
     }
@@ -352,23 +352,23 @@ internal sealed class LostDataTests
         Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
         unaware.Start();
         old.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "node", "admit"),
+        Eventually.Holds(() => Kvctl.Run(old.LocalSocket, "node", "admit"),
             admitted => admitted.Out.StartsWith("n3 is admitted", StringComparison.Ordinal));
         for (var i = 0; i < secondWrites; i++) Put(unaware.Endpoint, $"k{i}", "second history");
     }
 
     private static void Put(string endpoints, string key, string value) =>
-        KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
 
     /// <summary>A follower learns a little later that a write is committed. Only then does its export have the write when it runs alone.</summary>
     private static void AwaitApplied(KvdProcess node, string key) =>
-        KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "explain", key, "--json"), explained => explained.ExitCode == 0
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "explain", key, "--json"), explained => explained.ExitCode == 0
             && explained.Json.GetProperty("nodes").EnumerateArray().Any(replica => replica.GetProperty("name").GetString() == node.Name
                 && replica.GetProperty("found").ValueKind == JsonValueKind.True));
 
     /// <summary>Waits until one status contains all parts, because one part may become true a heartbeat after another.</summary>
     private static void AwaitStatus(KvdProcess asked, params string[] parts) =>
-        Told(KvdCluster.Within(60, () => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains)));
+        Told(Eventually.Holds(() => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains)));
 
     /// <summary>Prints the output, and returns it without the line breaks that were added for a terminal.</summary>
     private static string Told(ProcessResult result)
@@ -378,13 +378,13 @@ internal sealed class LostDataTests
     }
 
     private static string InvitationFor(string name, KvdProcess member) =>
-        KvdCluster.Within(30, () => Kvctl.Run(member.LocalSocket, "cluster", "replace", name, "--json"), order => order.ExitCode == 0)
+        Eventually.Holds(() => Kvctl.Run(member.LocalSocket, "cluster", "replace", name, "--json"), order => order.ExitCode == 0)
             .Json.GetProperty("invitation").GetString()!;
 
     /// <summary>Replaces a member with the commands that the status suggests.</summary>
     private static void Replace(string name, KvdProcess member, KvdProcess empty)
     {
         var invitation = InvitationFor(name, member);
-        KvdCluster.Within(60, () => Kvctl.Run(empty.LocalSocket, "cluster", "join", invitation), join => join.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(empty.LocalSocket, "cluster", "join", invitation), join => join.ExitCode == 0);
     }
 }

@@ -35,7 +35,7 @@ internal sealed class MonitoringTests
     [Test]
     public void Every_query_of_the_dashboard_has_an_answer()
     {
-        using var cluster = new KvdCluster(64);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
         var directory = Directory.CreateTempSubdirectory("kvd-prometheus-").FullName;
         var targets = string.Join(", ", cluster.Nodes.Select(node => $"'127.0.0.1:{node.HttpPort}'"));
         File.WriteAllText(Path.Combine(directory, "prometheus.yml"), $$"""
@@ -48,7 +48,7 @@ internal sealed class MonitoringTests
         {
             Kvctl.Run(cluster.Endpoints, "scan", "--cursor", "AAEC_w").ExitCode.ShouldBe(5, "a request has to fail, or the board has nothing to show of such");
             Queries().Count().ShouldBeGreaterThan(20);
-            KvdCluster.Within(60, () => string.Join('\n', Unanswered()), unanswered => unanswered.Length == 0);
+            Eventually.Holds(() => string.Join('\n', Unanswered()), unanswered => unanswered.Length == 0);
             var rules = prometheus.Ask("rules").GetProperty("groups")[0].GetProperty("rules").EnumerateArray().ToList();
             rules.ShouldAllBe(rule => rule.GetProperty("health").GetString() == "ok" && rule.GetProperty("state").GetString() != "firing");
         }

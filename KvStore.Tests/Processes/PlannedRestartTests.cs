@@ -28,15 +28,15 @@ internal sealed class PlannedRestartTests
     public async Task Clients_have_no_errors_and_lose_nothing()
     {
         var restarts = int.TryParse(Environment.GetEnvironmentVariable("KVD_RESTARTS"), CultureInfo.InvariantCulture, out var given) ? given : FewRestarts;
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         var writers = Enumerable.Range(0, Writers).Select(i => Task.Run(() => WriteAsync(client, i))).ToList();
         for (var i = 0; i < restarts; i++)
         {
             var goal = _acknowledged.Sum() + 500;
-            Eventually.Holds(() => _acknowledged.Sum() >= goal, TimeSpan.FromSeconds(60));
+            Eventually.Holds(() => _acknowledged.Sum() >= goal);
             var node = cluster.Nodes[i % cluster.Nodes.Count];
-            KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+            Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
             node.Stop().ShouldBe(0);
             node.Start();
         }

@@ -61,10 +61,17 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         var error = errorPipe.ReadToEndAsync();
         if (Input is { Length: > 0 }) process.StandardInput.BaseStream.Write(Input);
         process.StandardInput.Close();
-        if (process.WaitForExit(Timeout) && Task.WaitAll([output, error], Timeout))
+        try
+        {
+            if (!process.WaitForExit(Timeout) || !Task.WaitAll([output, error], Timeout))
+                throw new TimeoutException($"not within {Timeout}: {this}");
             return new ProcessResult(process.ExitCode, output.Result, error.Result);
-        process.Kill(entireProcessTree: true);
-        throw new TimeoutException($"not within {Timeout}: {this}");
+        }
+        catch (Exception failure) when (failure is TimeoutException or ThreadInterruptedException)
+        {
+            process.Kill(entireProcessTree: true);
+            throw;
+        }
     }
 
     public override string ToString() => string.Join(' ', [program, .. arguments]);

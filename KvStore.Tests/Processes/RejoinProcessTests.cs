@@ -21,7 +21,7 @@ internal sealed class RejoinProcessTests
     [TestCaseSource(nameof(s_losses))]
     public void A_node_without_its_log_or_its_store_waits_until_no_node_needs_its_data(string part, Action<string> lose, string reason)
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Kvctl.Run(cluster.Endpoints, "put", "key", "v", "--strong").ExitCode.ShouldBe(0);
         var (node, other) = (cluster["n2"], cluster["n3"]);
         node.Kill();
@@ -29,7 +29,7 @@ internal sealed class RejoinProcessTests
         lose(Path.Combine(node.DataDirectory, part));
         var kept = Path.Combine(node.DataDirectory, part == "wal" ? "store" : "wal");
         node.Start();
-        var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out,
+        var status = Eventually.Holds(() => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out,
             status => status.Contains("cannot rejoin yet", StringComparison.Ordinal));
         status.ShouldContain("\"standing_still\"");
         status.ShouldContain(reason);
@@ -50,7 +50,7 @@ internal sealed class RejoinProcessTests
     [Test]
     public void What_only_its_log_has_reaches_the_others()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var node = cluster["n2"];
         cluster.PutAlone(node, "alone", "v");
         Directory.Delete(Path.Combine(node.DataDirectory, "store"), recursive: true);
@@ -63,13 +63,13 @@ internal sealed class RejoinProcessTests
     [TestCase("n3", TestName = "A_node_that_is_dialled_rejoins_after_losing_acknowledged_state")]
     public void A_node_on_an_old_clone_of_its_directory_rejoins(string name)
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var node = cluster[name];
         node.Stop();
         var (old, newest) = (node.DataDirectory + ".old", node.DataDirectory + ".newest");
         node.CopyDataTo(old);
         node.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);
         for (var i = 0; i < 10; i++) Kvctl.Run(cluster.Endpoints, "put", $"k{i}", "v", "--strong").ExitCode.ShouldBe(0);
         node.Kill();
         Directory.Move(node.DataDirectory, newest);
@@ -82,18 +82,18 @@ internal sealed class RejoinProcessTests
         node.Stop();
         Directory.Delete(node.DataDirectory, recursive: true);
         Directory.Move(newest, node.DataDirectory);
-        node.Start();
-        KvdCluster.Within(30, () => node.IsRunning, isRunning => !isRunning);
+        node.Launch();
+        node.WaitForExit();
         node.ExitCode.ShouldBe(0, node.Log);
-        KvdCluster.Within(5, () => node.Log, log => log.Contains($"{name} was removed from the cluster", StringComparison.Ordinal));
+        Eventually.Holds(() => node.Log, log => log.Contains($"{name} was removed from the cluster", StringComparison.Ordinal));
     }
 
     /// <summary>Waits until the node has a new number and all its replicas, and the files of the previous member are gone.</summary>
     private static void Rejoins(KvdCluster cluster, KvdProcess node)
     {
-        KvdCluster.Within(90, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+        Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
             status => status.ExitCode == 0 && NumberOf(node, status.Json) > 3);
-        KvdCluster.Within(30, () => Directory.GetFiles(node.DataDirectory, "old-*", SearchOption.AllDirectories).Length, count => count == 0);
+        Eventually.Holds(() => Directory.GetFiles(node.DataDirectory, "old-*", SearchOption.AllDirectories).Length, count => count == 0);
     }
 
     private static int NumberOf(KvdProcess node, JsonElement status) =>

@@ -17,7 +17,7 @@ internal sealed class ReplacedProgramTests
     [Test]
     public async Task Nodes_restart_one_by_one_when_all_programs_are_replaced_at_once()
     {
-        using var cluster = new KvdCluster(s_service, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Variables = s_service });
         foreach (var node in cluster.Nodes)
         {
             node.Stop().ShouldBe(0);
@@ -31,7 +31,7 @@ internal sealed class ReplacedProgramTests
         foreach (var node in cluster.Nodes) Install(node);
         foreach (var node in cluster.Nodes)
         {
-            Eventually.Holds(() => !node.IsRunning, TimeSpan.FromSeconds(120));
+            Eventually.Holds(() => !node.IsRunning);
             node.ExitCode.ShouldBe(DaemonCommands.ExitReplaced, node.Log);
             cluster.Nodes.Count(other => other.IsRunning).ShouldBe(2, "one at a time, in the order of their numbers");
             node.Start(); // systemd would do this.

@@ -232,7 +232,7 @@ internal sealed class RollbackCommandTests
     {
         _cluster.Done("history", "enable", "saved/", "--keep", "7");
         _cluster.With("saved/k", "1").Done("snapshot", "save", _cluster.PathOf("policies.snapshot"));
-        using var restored = new KvdCluster(partitions: 16);
+        using var restored = new KvdCluster(ClusterOptions.Default);
         restored.Done("snapshot", "restore", _cluster.PathOf("policies.snapshot"));
 
         restored.With("saved/k", "2").OutputOf("history", "list", "saved/").ShouldMatch(@"saved/ +all +7  30d");

@@ -15,7 +15,7 @@ internal sealed class SecretsTests
     [Test]
     public async Task Nothing_that_people_read_or_keep_has_a_secret_in_it()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
         string[] lines = [cluster.OutputOf("token", "create", "shop"), cluster.OutputOf("token", "rotate", "shop"),
             cluster.OutputOf("token", "create", "short", "--expires", "1h")];
         cluster.Operate("token", "rotate", "shop", "--finish", "--force").ExitCode.ShouldBe(0);

@@ -19,7 +19,7 @@ public sealed class SecuredClusterTests
     private KvdCluster _cluster = null!;
 
     [OneTimeSetUp]
-    public void Form() => _cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+    public void Form() => _cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
 
     [OneTimeTearDown]
     public void End() => _cluster.Dispose();
@@ -52,7 +52,7 @@ public sealed class SecuredClusterTests
         await using var client = await KvClient.ConnectAsync(Create("writer"));
         await client.PutAsync("k"u8.ToArray(), "v"u8.ToArray());
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "token", "revoke", "writer").ExitCode.ShouldBe(0);
-        await Task.Run(() => KvdCluster.Within(10, () => Write(client), code => code == KvError.Unauthorized));
+        await Task.Run(() => Eventually.Holds(() => Write(client), code => code == KvError.Unauthorized, TimeSpan.FromSeconds(10)));
     }
 
     [Test]
@@ -63,7 +63,7 @@ public sealed class SecuredClusterTests
         Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ReplaceLineEndings(" ")
             .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"),
                 said => said.ShouldContain("if the cluster has changed its key"));
-        KvdCluster.Within(10, () => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)),
+        Eventually.Holds(() => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)),
             isSaid => isSaid);
         var guessed = right with { Credentials = right.Credentials with { Secret = new byte[AccessToken.SecretBytes] } };
         Kvctl.Run(guessed.Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
@@ -72,8 +72,8 @@ public sealed class SecuredClusterTests
     [Test]
     public void A_host_that_leaves_its_handshakes_unfinished_is_refused()
     {
-        KvdCluster.Within(30, IsTurnedAway, isTurnedAway => isTurnedAway);
-        KvdCluster.Within(10, () => _cluster.Nodes[0].Log,
+        Eventually.Holds(IsTurnedAway, isTurnedAway => isTurnedAway);
+        Eventually.Holds(() => _cluster.Nodes[0].Log,
             log => log.Contains("127.0.0.66 begins many TLS handshakes that it does not finish", StringComparison.Ordinal));
 
         // These connections are too few at a time for the limit on pending handshakes, and too brief for the handshake timeout.
@@ -127,7 +127,7 @@ public sealed class SecuredClusterTests
             "the older connection string of the token twice was revoked",
             "the token twice was revoked", "the token twice was created: it allows to read and write keys that begin with a/",
         ];
-        KvdCluster.Within(10, () => _cluster.Nodes[0].Log,
+        Eventually.Holds(() => _cluster.Nodes[0].Log,
             log => changes.All(log.Contains) && log.AsSpan().Count("asks to create or change the token twice") >= 3);
     }
 
@@ -139,12 +139,12 @@ public sealed class SecuredClusterTests
     [Test]
     public void A_member_without_its_data_is_a_stranger()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
         var node = cluster.Nodes[2];
         node.Stop();
         Directory.Move(node.DataDirectory, node.DataDirectory + ".away");
         node.Start();
-        KvdCluster.Within(20, () => cluster.Operate("cluster", "status", "--json"),
+        Eventually.Holds(() => cluster.Operate("cluster", "status", "--json"),
             status => status.Out.Contains("\"state\":\"stranger\"", StringComparison.Ordinal));
     }
 

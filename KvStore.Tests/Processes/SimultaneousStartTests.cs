@@ -24,7 +24,7 @@ internal sealed class SimultaneousStartTests
     [Test]
     public void Nine_secured_nodes_form_their_cluster_with_few_handshakes_and_report_no_clone()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 9 });
+        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 9, HasFailover = true });
         var handshakes = new ConcurrentDictionary<string, int>();
         var isBusy = true;
         var ports = cluster.Nodes.ConvertAll(node =>
@@ -33,12 +33,11 @@ internal sealed class SimultaneousStartTests
         {
             var addresses = ports.ConvertAll(port => port.Address);
             cluster.Variables[Settings.Members.EnvironmentVariable] = string.Join(',', addresses);
-            foreach (var (node, address) in cluster.Nodes.Zip(addresses)) node.Start("--advertise", address);
+            foreach (var (node, address) in cluster.Nodes.Zip(addresses)) node.Launch("--advertise", address);
 
             // kvctl would open connections of its own.
             Eventually.Holds(
-                () => cluster.Nodes.TrueForAll(HearsAllOthers) || cluster.Nodes.Exists(node => Logs(node, "clone")),
-                TimeSpan.FromSeconds(90));
+                () => cluster.Nodes.TrueForAll(HearsAllOthers) || cluster.Nodes.Exists(node => Logs(node, "clone")));
             var counts = handshakes.Values.Order().ToList();
             TestContext.Out.WriteLine($"handshakes: {string.Join(' ', counts)}");
             foreach (var node in cluster.Nodes) node.Log.ShouldNotContain("clone");

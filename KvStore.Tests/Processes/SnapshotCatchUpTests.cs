@@ -26,23 +26,23 @@ internal sealed class SnapshotCatchUpTests
     [Test]
     public async Task A_node_past_the_retained_log_catches_up_by_snapshot_and_tail_under_load_and_is_equal()
     {
-        using var cluster = new KvdCluster(SmallLog, Partitions);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Partitions = Partitions, Variables = SmallLog });
         var away = cluster.Nodes[2];
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         var written = 0L;
         using var stop = new CancellationTokenSource();
         var writers = Enumerable.Range(0, Writers).Select(w => Task.Run(() => WriteAsync(w))).ToArray();
 
-        Eventually.Holds(() => Volatile.Read(ref written) > 200, TimeSpan.FromSeconds(30));
+        Eventually.Holds(() => Volatile.Read(ref written) > 200);
         away.Kill();
         var killed = Volatile.Read(ref written);
-        Eventually.Holds(() => Volatile.Read(ref written) > killed + 5_000, TimeSpan.FromSeconds(120));
+        Eventually.Holds(() => Volatile.Read(ref written) > killed + 5_000);
         away.Start();
         var restarted = Volatile.Read(ref written);
-        Eventually.Holds(() => away.Log.Contains("installed a snapshot", StringComparison.Ordinal), TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => away.Log.Contains("installed a snapshot", StringComparison.Ordinal));
 
         // These writes are the tail: they arrive during and after the snapshot transfer.
-        Eventually.Holds(() => Volatile.Read(ref written) > restarted + 500, TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => Volatile.Read(ref written) > restarted + 500);
         await stop.CancelAsync();
         await Task.WhenAll(writers);
         var contents = await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));

@@ -20,8 +20,8 @@ internal sealed class SnapshotTests
     public void Start()
     {
         _directory = Directory.CreateTempSubdirectory("kvd-snapshot-").FullName;
-        _old = new KvdCluster(partitions: 16);
-        _new = new KvdCluster(partitions: 64);
+        _old = new KvdCluster(ClusterOptions.Failover);
+        _new = new KvdCluster(ClusterOptions.Failover with { Partitions = 64 });
     }
 
     [OneTimeTearDown]
@@ -116,16 +116,16 @@ internal sealed class SnapshotTests
     [Slow]
     public void Detached_writes_of_a_recovered_node_are_exported()
     {
-        using var cluster = new KvdCluster(partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         var alone = cluster["n1"];
         cluster["n2"].Kill();
         cluster["n3"].Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "put", "alone", "value", "--fast"),
+        Eventually.Holds(() => Kvctl.Run(alone.Endpoint, "put", "alone", "value", "--fast"),
             put => put.Out.Contains("detached", StringComparison.Ordinal));
         Kvctl.Run(alone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").ExitCode.ShouldBe(0);
         alone.Kill();
         alone.Start();
-        KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "export"), export => export.ExitCode == 0).Out.ShouldContain("value");
+        Eventually.Holds(() => Kvctl.Run(alone.Endpoint, "export"), export => export.ExitCode == 0).Out.ShouldContain("value");
     }
 
     private void RefusesCorruption(string file)

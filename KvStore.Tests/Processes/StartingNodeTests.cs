@@ -21,14 +21,14 @@ internal sealed class StartingNodeTests
     [Test]
     public async Task Says_that_it_is_starting_and_clients_use_the_other_nodes()
     {
-        using var cluster = new KvdCluster(LargeMemory, partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { Variables = LargeMemory });
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         for (var i = 0; i < Writes; i++) await client.PutAsync(Encoding.UTF8.GetBytes($"key{i}"), new byte[1 << 20]);
 
         var node = cluster.Nodes[2];
         node.Kill();
-        node.Start();
-        Eventually.Holds(() => Listens(node), TimeSpan.FromSeconds(30));
+        node.Launch();
+        Eventually.Holds(() => Listens(node));
         using var connection = await RawConnection.HandshakeAsync(node);
         var refusal = ErrorReply.Decode(
             await connection.AskAsync(FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, "key"u8, "value"u8)));

@@ -39,7 +39,7 @@ internal sealed class SteadyLoad : IAsyncDisposable
     public void Advance(int operations)
     {
         var goal = Done + operations;
-        Eventually.Holds(() => Done >= goal || !_errors.IsEmpty, TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => Done >= goal || !_errors.IsEmpty);
         ShouldHaveNoErrors();
     }
 

@@ -20,7 +20,7 @@ internal sealed class StorageCommandTests
     [Test]
     public void A_stopped_store_is_described_corruption_is_named_and_nothing_is_changed()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         for (var i = 0; i < 40; i++) Kvctl.Run(cluster.Endpoints, "put", $"key {i}", new string('v', 1000), "--strong").ExitCode.ShouldBe(0);
         var node = cluster.Nodes[1];
         var directory = node.DataDirectory;

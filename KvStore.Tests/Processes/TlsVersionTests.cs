@@ -72,7 +72,7 @@ internal sealed class TlsVersionTests
         File.WriteAllText(file, "openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n[c]\nMaxProtocol=TLSv1.2\n");
         var token = _cluster.OutputOf("token", "create", "old");
         var value = new string('v', 100_000);
-        KvdCluster.Within(60, () => Run(0, "put", "k", value), put => put.ExitCode == 0);
+        Eventually.Holds(() => Run(0, "put", "k", value), put => put.ExitCode == 0);
         Run(0, "get", "k").Out.Trim().ShouldBe(value);
         Run(Strict, "get", "k", "--timeout", "2s").ToString().ShouldContain("tls.min_version = 1.2");
 

@@ -117,7 +117,7 @@ internal sealed class TraceExportTests
     private static KvdCluster NewCluster(string collector, string slow, bool isSecured) => new(ClusterOptions.Etcd with
     {
         IsSecured = isSecured,
-        Variables = new Dictionary<string, string>(KvdCluster.PatientNodes)
+        Variables = new Dictionary<string, string>
         {
             ["KVD_TRACING__OTLP_ENDPOINT"] = collector,
             ["KVD_LIMITS__SLOW_REQUEST"] = slow,

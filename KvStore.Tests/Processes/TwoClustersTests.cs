@@ -12,7 +12,7 @@ internal sealed class TwoClustersTests
     [Test]
     public async Task Both_sides_report_two_clusters_until_the_wrong_one_is_gone()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         cluster.Done("put", "a", "old");
         foreach (var node in cluster.Nodes) node.Stop();
         foreach (var node in cluster.Nodes) Directory.Move(node.DataDirectory, $"{node.DataDirectory}.disk");
@@ -22,7 +22,7 @@ internal sealed class TwoClustersTests
         using var http = new HttpClient();
         foreach (var node in cluster.Nodes)
         {
-            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "cluster", "status", "--json"), status => status.Out.Contains("two clusters"))
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "status", "--json"), status => status.Out.Contains("two clusters"))
                 .Json.GetProperty("health").GetString().ShouldBe("critical");
             Kvctl.Run(node.LocalSocket, "doctor", "--json").Out.ShouldContain("two clusters");
             Kvctl.Run(node.LocalSocket, "node", "safe-to-wipe", "n1").ExitCode.ShouldNotBe(0);

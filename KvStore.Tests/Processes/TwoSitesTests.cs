@@ -13,7 +13,7 @@ internal sealed class TwoSitesTests
     public void A_cluster_repairs_a_node_and_a_site_takes_them_back_and_recovers_from_the_loss_of_the_larger_site()
     {
         var variables = new Dictionary<string, string> { ["KVD_REPLICATION__DEAD_NODE_TIMEOUT"] = "3s", ["KVD_STORAGE__WAL_SEGMENT"] = "4MiB" };
-        using var cluster = new KvdCluster(new ClusterOptions { Nodes = 5, Variables = variables });
+        using var cluster = new KvdCluster(new ClusterOptions { Nodes = 5, Variables = variables, HasFailover = true });
         var file = cluster.PathOf("records.jsonl");
         File.WriteAllLines(file, Enumerable.Range(0, Records).Select(i => $$"""{"key":"k{{i}}","value":"v"}"""));
         cluster.Done("import", file);
@@ -31,9 +31,9 @@ internal sealed class TwoSitesTests
 
         foreach (var node in cluster.Nodes[3..]) node.Kill();
         AwaitStatus(cluster["n1"], "'sudo kvctl cluster repair'");
-        KvdCluster.Within(30, () => cluster.Operate("cluster", "repair", "--plan"), plan => plan.Out.Contains("of n5", StringComparison.Ordinal));
+        Eventually.Holds(() => cluster.Operate("cluster", "repair", "--plan"), plan => plan.Out.Contains("of n5", StringComparison.Ordinal));
         cluster.Done("cluster", "repair");
-        foreach (var node in cluster.Nodes[3..]) node.Start();
+        KvdProcess.Start(cluster.Nodes[3..]);
         AwaitBalance(cluster["n1"]);
 
         foreach (var node in cluster.Nodes[..3]) node.Kill();
@@ -52,11 +52,11 @@ internal sealed class TwoSitesTests
     private static string Status(KvdProcess node) => Kvctl.Run(node.LocalSocket, "cluster", "status").Out.ReplaceLineEndings(" ");
 
     private static void AwaitStatus(KvdProcess node, string text) =>
-        KvdCluster.Within(60, () => Status(node), status => status.Contains(text, StringComparison.Ordinal));
+        Eventually.Holds(() => Status(node), status => status.Contains(text, StringComparison.Ordinal));
 
     /// <summary>A busy machine may starve a node, which then waits again before it takes its share.</summary>
-    private static void AwaitBalance(KvdProcess node) => KvdCluster.Within(
-        180, () => Status(node),
+    private static void AwaitBalance(KvdProcess node) => Eventually.Holds(
+        () => Status(node),
         status => status.StartsWith("healthy", StringComparison.Ordinal)
             && !status.Contains("absent") && !status.Contains("(op ") && !status.Contains("moving"));
 }

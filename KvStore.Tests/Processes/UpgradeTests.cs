@@ -25,7 +25,7 @@ internal sealed class UpgradeTests
     [Test]
     public async Task Finalizing_an_upgrade_raises_the_feature_level_and_prevents_a_downgrade()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         await using (var load = await SteadyLoad.StartAsync(cluster))
         {
             foreach (var node in cluster.Nodes)
@@ -33,7 +33,7 @@ internal sealed class UpgradeTests
                 load.Advance(300);
                 cluster.Restart(node, _newer.Program);
                 if (node == cluster["n2"])
-                    KvdCluster.Within(30, () => Finalize(cluster),
+                    Eventually.Holds(() => Finalize(cluster),
                         end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
             }
 
@@ -43,13 +43,13 @@ internal sealed class UpgradeTests
             load.Advance(300);
             cluster.Restart(cluster["n1"], _newer.Program);
 
-            var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+            var news = Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
             news.Json.GetProperty("upgrade").GetString()
                 .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. "
                     + $"A downgrade to {FeatureLevel.Newest.Release} is possible for another 7 days.");
-            KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
-            KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+            Eventually.Holds(() => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
+            Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("feature_level").GetInt32() == NewerRelease.Level.Number)
                 .Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
             load.Advance(1000);
@@ -71,14 +71,14 @@ internal sealed class UpgradeTests
     [Test]
     public void The_others_refuse_an_older_release_after_the_upgrade_is_finalized()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         foreach (var node in cluster.Nodes) cluster.Restart(node, _newer.Program);
         var old = cluster["n1"];
         var image = $"{old.DataDirectory}-image";
         old.Stop().ShouldBe(0);
         old.CopyDataTo(image);
         old.Start();
-        KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0);
+        Eventually.Holds(() => Finalize(cluster), end => end.ExitCode == 0);
         old.Stop().ShouldBe(0);
         Directory.Delete(old.DataDirectory, recursive: true);
         Directory.Move(image, old.DataDirectory);
@@ -89,17 +89,17 @@ internal sealed class UpgradeTests
         Refused(old).ShouldContain($"n1 runs an older release than this cluster allows: install kvd {NewerRelease.Level.Release} or newer there");
 
         // A new node with the old release is refused too.
-        using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
+        using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdProcess.Patient);
         joining.Start();
         var invitation = KvdCluster.Retry(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
-        KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
+        Eventually.Holds(() => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
             join => $"{join}".Contains($"install kvd {NewerRelease.Level.Release} or newer there", StringComparison.Ordinal));
     }
 
     [Test]
     public async Task Older_nodes_halt_at_an_unknown_entry_and_continue_when_they_are_upgraded()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         cluster.Restart(cluster["n1"], _newer.Program);
         KvdProcess[] older = [cluster["n2"], cluster["n3"]];
         var tag = TagLedBy(cluster, "n1");
@@ -136,8 +136,8 @@ internal sealed class UpgradeTests
     private static string Refused(KvdProcess node)
     {
         node.Program = KvdBinary.Path;
-        node.Start();
-        Eventually.Holds(() => !node.IsRunning, Timeout);
+        node.Launch();
+        Eventually.Holds(() => !node.IsRunning);
         node.ExitCode.ShouldBe(70);
         return node.Log;
     }
@@ -153,8 +153,8 @@ internal sealed class UpgradeTests
     private static string TagLedBy(KvdCluster cluster, string primary)
     {
         var tried = 0;
-        return KvdCluster.Within(
-            30, () => $"{{{tried++}}}", tag => Kvctl.Run(cluster.Endpoints, "explain", tag, "--json").Json.GetProperty("primary").GetString() == primary);
+        return Eventually.Holds(
+            () => $"{{{tried++}}}", tag => Kvctl.Run(cluster.Endpoints, "explain", tag, "--json").Json.GetProperty("primary").GetString() == primary);
     }
 
     private static void Put(string endpoints, string key)
@@ -167,8 +167,8 @@ internal sealed class UpgradeTests
         Kvctl.Run(cluster.Endpoints, "explain", key, "--json").Json.GetProperty("nodes").EnumerateArray()
             .Single(replica => replica.GetProperty("name").GetString() == node.Name);
 
-    private static void StatusOf(KvdCluster cluster, KvdProcess node, params string[] states) => KvdCluster.Within(
-        30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+    private static void StatusOf(KvdCluster cluster, KvdProcess node, params string[] states) => Eventually.Holds(
+        () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
         status => status.Json.GetProperty("nodes").EnumerateArray()
             .Any(n => n.GetProperty("name").GetString() == node.Name && states.Contains(n.GetProperty("state").GetString())));
 }

@@ -18,7 +18,7 @@ internal sealed class WatchProcessTests
     private string Socket => _cluster.Nodes[0].LocalSocket;
 
     [OneTimeSetUp]
-    public void Start() => _cluster = new KvdCluster(ClusterOptions.Secured);
+    public void Start() => _cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true });
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();
@@ -28,7 +28,7 @@ internal sealed class WatchProcessTests
     {
         var token = _cluster.OutputOf("token", "create", "watcher", "--role", "read", "--prefix", "a/");
         foreach (var node in _cluster.Nodes)
-            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains("watcher", StringComparison.Ordinal));
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains("watcher", StringComparison.Ordinal));
         foreach (var words in (string[][])[["a"], [""], ["--key", "a"], ["a", "--", "echo", "ran"]])
         {
             var refused = Kvctl.Run(token, ["--timeout", "30s", "watch", .. words]);
@@ -79,7 +79,7 @@ internal sealed class WatchProcessTests
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [Socket], Timeout = TimeSpan.FromSeconds(30) });
         using var watch = BackgroundProcess.Kvctl(Socket, "watch", "--key", "busy", "--", "wc", "-l").Prints("0\n");
         var sinceChange = Stopwatch.StartNew();
-        await Eventually.HoldsAsync(async () => await client.AddAsync("busy"u8.ToArray(), 1) > 0 && watch.Out != "0\n", TimeSpan.FromSeconds(60));
+        await Eventually.HoldsAsync(async () => await client.AddAsync("busy"u8.ToArray(), 1) > 0 && watch.Out != "0\n");
         sinceChange.ElapsedMilliseconds.ShouldBeGreaterThan(150);
     }
 
@@ -129,7 +129,7 @@ internal sealed class WatchProcessTests
     [Slow]
     public void A_watch_survives_a_stop_of_all_nodes_and_a_command_waits_for_their_start()
     {
-        using var cluster = new KvdCluster(16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         Kvctl.Run(cluster.Endpoints, "--timeout", "30s", "put", "k", "1").ExitCode.ShouldBe(0);
         using var printing = BackgroundProcess.Kvctl(cluster.Endpoints, "--timeout", "30s", "watch", "k").Prints("synced\n");
         foreach (var node in cluster.Nodes) node.Kill();
@@ -137,9 +137,9 @@ internal sealed class WatchProcessTests
         printing.Prints("stale\t");
         running.Out.ShouldBeEmpty();
 
-        foreach (var node in cluster.Nodes) node.Start();
+        KvdProcess.Start(cluster.Nodes);
         running.Prints("run: k=1\n");
-        Eventually.Holds(() => printing.Out.EndsWith("synced\n", StringComparison.Ordinal), TimeSpan.FromSeconds(60));
+        Eventually.Holds(() => printing.Out.EndsWith("synced\n", StringComparison.Ordinal));
         Kvctl.Run(cluster.Endpoints, "--timeout", "30s", "put", "k", "2").ExitCode.ShouldBe(0);
         printing.Prints("put\tk\t2\n");
         running.Prints("run: k=2\n");

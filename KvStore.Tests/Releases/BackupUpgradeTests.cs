@@ -14,7 +14,7 @@ internal sealed class BackupUpgradeTests
     public void A_chain_begins_before_an_upgrade_and_continues_after_it([ValueSource(typeof(Release), nameof(Release.WithoutHistories))] string commit)
     {
         var old = new ReleaseBuild(commit);
-        using var cluster = new KvdCluster(new ClusterOptions { Program = old.Program, IsSecured = true }).With("a", "1");
+        using var cluster = new KvdCluster(new ClusterOptions { Program = old.Program, IsSecured = true, HasFailover = true }).With("a", "1");
         var directory = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
         string[] save = ["snapshot", "save", "--incremental", directory, "--json"];
         cluster.Done(save).Last.GetProperty("consistent").GetBoolean().ShouldBeFalse();

@@ -26,7 +26,7 @@ internal sealed class CoordinationUpgradeTests
     [Test]
     public async Task A_watch_needs_the_new_release_everywhere_and_the_rest_needs_a_final_upgrade()
     {
-        using var cluster = new KvdCluster(new ClusterOptions { Program = _old.Program, Partitions = Partitions });
+        using var cluster = new KvdCluster(new ClusterOptions { Program = _old.Program, Partitions = Partitions, HasFailover = true });
         await using var load = await SteadyLoad.StartAsync(cluster);
         Succeeds(_old.Kvctl(cluster.Endpoints, "put", "web/a", "1", "--strong"));
 
@@ -57,8 +57,8 @@ internal sealed class CoordinationUpgradeTests
         var last = cluster["n3"];
         last.Stop().ShouldBe(0);
         last.Program = _old.Program;
-        last.Start();
-        Eventually.Holds(() => !last.IsRunning, TimeSpan.FromSeconds(30));
+        last.Launch();
+        Eventually.Holds(() => !last.IsRunning);
         last.ExitCode.ShouldBe(70);
         last.Log.ShouldContain($"install kvd {FeatureLevel.Newest.Release} or newer here");
     }
@@ -66,7 +66,7 @@ internal sealed class CoordinationUpgradeTests
     [Test]
     public async Task The_old_kvctl_reads_writes_saves_and_restores_at_the_new_level()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, Partitions);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = Partitions });
         var directory = Path.GetDirectoryName(cluster["n1"].DataDirectory)!;
         await using var client = await ConnectAsync(cluster.Nodes);
         await using var held = await client.LockAsync(Utf8("lock"), new LockOptions { Ttl = Ttl, Value = Utf8("host1") });
@@ -103,15 +103,15 @@ internal sealed class CoordinationUpgradeTests
     public void A_new_cluster_does_not_begin_with_a_node_of_the_old_release()
     {
         var directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-        KvdProcess[] nodes = [.. ((string[])["n1", "n2", "n3"]).Select(name => new KvdProcess(name, directory, KvdCluster.PatientNodes))];
+        KvdProcess[] nodes = [.. ((string[])["n1", "n2", "n3"]).Select(name => new KvdProcess(name, directory, KvdProcess.Patient))];
         try
         {
             nodes[2].Program = _old.Program;
-            foreach (var node in nodes) node.Start();
+            KvdProcess.Start(nodes);
             var refusal = $"n3 runs an older release than this cluster allows: install kvd {FeatureLevel.Newest.Release} or newer there";
             var invitation = KvdCluster.Retry(() => nodes[0].LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
             KvdCluster.Retry(() => nodes[1].LocalSocket, "cluster", "join", invitation);
-            KvdCluster.Within(30, () => _old.Kvctl(nodes[2].LocalSocket, "cluster", "join", invitation, "--timeout", "3s"),
+            Eventually.Holds(() => _old.Kvctl(nodes[2].LocalSocket, "cluster", "join", invitation, "--timeout", "3s"),
                 join => $"{join}".Contains(refusal, StringComparison.Ordinal));
 
             var init = Kvctl.Run(nodes[0].LocalSocket, "cluster", "init", "--nodes", string.Join(',', nodes.Select(node => node.Endpoint)));
@@ -133,7 +133,7 @@ internal sealed class CoordinationUpgradeTests
 
     private static void WaitForLevel(KvdCluster cluster, Func<FeatureLevel, bool> condition)
     {
-        foreach (var node in cluster.Nodes) KvdCluster.Within(60, () => LevelAtAsync(node).GetAwaiter().GetResult(), condition);
+        foreach (var node in cluster.Nodes) Eventually.Holds(() => LevelAtAsync(node).GetAwaiter().GetResult(), condition);
 
         static async Task<FeatureLevel> LevelAtAsync(KvdProcess node)
         {

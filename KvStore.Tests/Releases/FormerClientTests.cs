@@ -53,11 +53,10 @@ public sealed class FormerClientTests
     public async Task It_forms_a_cluster_and_reads_the_status_of_its_nodes()
     {
         var directory = Directory.CreateTempSubdirectory("kvd-test-");
-        KvdProcess[] nodes = [.. Enumerable.Range(1, 3).Select(i => new KvdProcess($"n{i}", directory.FullName, new Dictionary<string, string>()))];
+        KvdProcess[] nodes = [.. Enumerable.Range(1, 3).Select(i => new KvdProcess($"n{i}", directory.FullName))];
         try
         {
-            foreach (var node in nodes) node.Start();
-            foreach (var node in nodes) node.WaitUntilListening();
+            KvdProcess.Start(nodes);
             await FormAndAskAsync([.. nodes.Select(node => node.Endpoint)]);
         }
         finally
@@ -72,7 +71,7 @@ public sealed class FormerClientTests
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = endpoints, Timeout = TimeSpan.FromSeconds(60) });
         var request = new InitRequest { ClusterId = 77, Partitions = Limits.MinPartitions, Members = endpoints };
         (await client.InitAsync(request with { Abort = true })).State.ShouldBe(InitState.Aborted);
-        await Eventually.HoldsAsync(async () => (await client.InitAsync(request, endpoints[1])).State == InitState.Committed, TimeSpan.FromSeconds(60));
+        await Eventually.HoldsAsync(async () => (await client.InitAsync(request, endpoints[1])).State == InitState.Committed);
         var reply = await client.InitAsync(request);
         (reply.ClusterId, reply.Partitions).ShouldBe((request.ClusterId, request.Partitions));
         reply.Members.Select(member => member.Address).ShouldBe(endpoints);
@@ -81,6 +80,6 @@ public sealed class FormerClientTests
             var all = await Task.WhenAll(endpoints.Select(endpoint => client.StatusAsync(endpoint).AsTask()));
             return all.SelectMany(status => status.Leads).Order().SequenceEqual(Enumerable.Range(0, Limits.MinPartitions).Select(i => (ushort)i))
                 && all.Any(status => status.LagMs > 0);
-        }, TimeSpan.FromSeconds(60));
+        });
     }
 }

@@ -16,7 +16,7 @@ internal sealed class FormerKvctlTests
     public void It_reads_and_writes_on_an_open_cluster()
     {
         var release = new ReleaseBuild(Release.First);
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         var keys = Enumerable.Range(10, 6).Select(i => $"k/{i}").ToArray();
         foreach (var key in keys) Run(0, "put", key, $"v{key}", "--strong");
         Run(0, ["get", "--quorum", .. keys]).ShouldBe(string.Concat(keys.Select(key => $"v{key}\n")));
@@ -31,7 +31,7 @@ internal sealed class FormerKvctlTests
         Run(0, "scan", "--quorum").ShouldBeEmpty();
 
         foreach (var command in (string[][])[["cluster", "status"], ["cluster", "members"], ["cluster", "ring"], ["explain", "lock"]])
-            KvdCluster.Within(30, () => release.Kvctl(cluster.Endpoints, command), result => result.ExitCode == 0).Out.ShouldContain("n3");
+            Eventually.Holds(() => release.Kvctl(cluster.Endpoints, command), result => result.ExitCode == 0).Out.ShouldContain("n3");
 
         // It is given one node, and finds the others in the topology.
         string Run(int exitCode, params string[] words)

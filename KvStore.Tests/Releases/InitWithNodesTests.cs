@@ -123,10 +123,9 @@ internal sealed class InitWithNodesTests : IDisposable
 
     private KvdProcess Start(string name)
     {
-        var node = new KvdProcess(name, _directory, KvdCluster.PatientNodes);
+        var node = new KvdProcess(name, _directory, KvdProcess.Patient);
         _nodes.Add(node);
         node.Start();
-        node.WaitUntilListening();
         return node;
     }
 }

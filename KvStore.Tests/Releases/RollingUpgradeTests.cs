@@ -18,7 +18,7 @@ internal sealed class RollingUpgradeTests
     public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load(string commit)
     {
         var released = new ReleaseBuild(commit);
-        using var cluster = new KvdCluster(new ClusterOptions { Program = released.Program, Variables = SmallMemTables });
+        using var cluster = new KvdCluster(new ClusterOptions { Program = released.Program, Variables = SmallMemTables, HasFailover = true });
         var isLevelKept = LevelOf(cluster) == FeatureLevel.Newest.Number;
         var hasIncrements = Release.WithHistories.Contains(commit);
         var backups = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
@@ -50,7 +50,7 @@ internal sealed class RollingUpgradeTests
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
 
         KvdCluster.Retry(() => cluster.Endpoints, "cluster", "finalize-upgrade");
-        KvdCluster.Within(60, () => LevelOf(cluster), level => level == FeatureLevel.Newest.Number);
+        Eventually.Holds(() => LevelOf(cluster), level => level == FeatureLevel.Newest.Number);
         if (hasIncrements) ContinueChain(cluster, backups, written);
         cluster.Done("delete", "step/00/b");
         if (Release.WithSites.Contains(commit)) CheckManualHistory(cluster, changes: written.Count + 1);

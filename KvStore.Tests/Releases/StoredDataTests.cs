@@ -23,7 +23,7 @@ internal sealed class StoredDataTests
         var hasTokens = Release.WithListeners.Contains(commit);
         KvdProcess[] nodes =
         [
-            .. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root, new Dictionary<string, string>())
+            .. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root)
             {
                 Port = hasTokens ? 17_400 + (10 * number) : KvdBinary.FreePort(),
             }),
@@ -43,7 +43,7 @@ internal sealed class StoredDataTests
             var expected = release.Acknowledged;
             foreach (var node in nodes)
             {
-                KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan =>
+                Eventually.Holds(() => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan =>
                     scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
                 (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
             }
@@ -73,7 +73,7 @@ internal sealed class StoredDataTests
             converted.Json.GetProperty("records").GetString().ShouldBe($"{expected.Count}");
         }
 
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 32);
+        using var cluster = new KvdCluster(new ClusterOptions { Partitions = 32 });
         var restored = Kvctl.Run(cluster.Endpoints, "snapshot", "restore", snapshot);
         restored.ExitCode.ShouldBe(0, restored.ToString());
         StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "--quorum", "--json").Out).ShouldBe(expected);

@@ -18,14 +18,14 @@ internal sealed class StoredSitesTests
         var nodes = Enumerable.Range(1, 6).Select(number => NodeOf(release, number)).ToList();
         try
         {
-            foreach (var node in nodes[..5]) node.Start();
+            KvdProcess.Start(nodes[..5]);
             AwaitRecords(release, nodes[0], "--quorum");
             var recorded = JsonElement.Parse(File.ReadAllText(release.PathOf("ring.json")));
             StateOfN6(recorded).ShouldBe((true, 0));
             PlacementOf(Run("cluster", "ring", "--json").Json).ShouldBe(PlacementOf(recorded));
 
             nodes[5].Start();
-            KvdCluster.Within(120, Rebalance, ring => StateOfN6(ring) == (false, 8));
+            Eventually.Holds(Rebalance, ring => StateOfN6(ring) == (false, 8));
             AwaitRecords(release, nodes[5], "--nearest");
             Run("cluster", "finalize-upgrade");
             Run("repair").Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
@@ -55,8 +55,8 @@ internal sealed class StoredSitesTests
         return new KvdProcess($"n{number}", release.Root, variables) { Port = 17_500 + (10 * number) };
     }
 
-    private static void AwaitRecords(Release release, KvdProcess node, string consistency) => KvdCluster.Within(
-        90, () => Kvctl.Run(node.Endpoint, "scan", consistency, "--json"),
+    private static void AwaitRecords(Release release, KvdProcess node, string consistency) => Eventually.Holds(
+        () => Kvctl.Run(node.Endpoint, "scan", consistency, "--json"),
         scan => scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(release.Committed));
 
     private static (bool IsAbsent, int Replicas) StateOfN6(JsonElement ring)

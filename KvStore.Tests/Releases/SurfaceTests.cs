@@ -56,7 +56,7 @@ internal sealed class SurfaceTests
     [Test]
     public async Task Metrics_labels_and_routes_stay()
     {
-        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        using var cluster = new KvdCluster(ClusterOptions.Default);
         var node = cluster["n1"];
         KvdCluster.Retry(() => node.Endpoint, "put", "key", "value", "--strong");
         using var http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{node.HttpPort}") };

@@ -69,15 +69,15 @@ internal sealed class BackupRunbookTests
     private static void AwaitCopy(SystemdHost host)
     {
         var now = host.Run("date -u +%FT%T.%3NZ");
-        Await("a newer copy has succeeded", () =>
-            host.Try($"kvctl cluster status --json | jq -e '.backup_copy > \"{now}\"'").ExitCode == 0);
+        Eventually.Holds(() =>
+            host.Try($"kvctl cluster status --json | jq -e '.backup_copy > \"{now}\"'").ExitCode == 0, what: "a newer copy has succeeded");
     }
 
     /// <summary>Without its state, the next run also compares and verifies what the other rclone has uploaded.</summary>
     private static void UpgradeRclone(SystemdHost host)
     {
-        Await("the system's rclone has copied", () =>
-            host.Try("kvctl cluster status --json | jq -e .backup_copy").ExitCode == 0);
+        Eventually.Holds(() =>
+            host.Try("kvctl cluster status --json | jq -e .backup_copy").ExitCode == 0, what: "the system's rclone has copied");
         host.Run($"ln -s {HostBucket.Rclone} /usr/local/bin/rclone; systemctl stop kvd-snapshot-copy; rm {CopyState}");
     }
 
@@ -88,8 +88,12 @@ internal sealed class BackupRunbookTests
         {
             host.Install(Variables, $"{slip}\n");
             host.Run($"{Reset}; rm -f {CopyState}; systemctl start --no-block kvd-snapshot-copy");
-            Await("the failure is recorded", () => host.Try($"jq -e .has_failed {CopyState}").ExitCode == 0);
-            Await("check reports it", () => host.Try("kvctl check").Out.Contains("the last attempt has failed"));
+            Eventually.Holds(
+                () => host.Try($"jq -e .has_failed {CopyState}").ExitCode == 0,
+                what: "the failure is recorded");
+            Eventually.Holds(
+                () => host.Try("kvctl check").Out.Contains("the last attempt has failed"),
+                what: "check reports it");
             host.Try("kvctl doctor").Out.ShouldContain($"of {Variables}, systemd");
         }
 
@@ -109,7 +113,9 @@ internal sealed class BackupRunbookTests
             host.Run("install -g kvd -m 640 /dev/stdin /etc/kvd/cluster.secret; systemctl start kvd", secret);
         }
 
-        Await("the hosts are a cluster", () => KvdCluster.IsWritable(cluster.Hosts[0].Try("kvctl cluster status --json")));
+        Eventually.Holds(
+            () => KvdCluster.IsWritable(cluster.Hosts[0].Try("kvctl cluster status --json")),
+            what: "the hosts are a cluster");
         return cluster.Hosts[0];
     }
 

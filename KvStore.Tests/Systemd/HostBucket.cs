@@ -34,7 +34,7 @@ internal static class HostBucket
             .Replace("AWS", "Other").Replace("KEY_ID", "dummy").Replace("SECRET_KEY", "dummy")
             .Replace("BUCKET", "bucket").Replace("PASSWORD", host.Run("rclone obscure test"));
         host.Run($"install -g kvd -m 640 /dev/stdin {Config}", remotes);
-        SystemdCluster.Await("the S3 server answers", () => host.Try($"curl -s https://{Name}").ExitCode == 0);
+        Eventually.Holds(() => host.Try($"curl -s https://{Name}").ExitCode == 0, what: "the S3 server answers");
     }
 
     private static void InstallCertificates(SystemdHost host)

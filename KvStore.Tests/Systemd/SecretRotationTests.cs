@@ -51,9 +51,11 @@ internal sealed class SecretRotationTests
 
         Store(host, s_passwords[0]);
         host.Run("systemctl start shop");
-        Await("the service starts", () => host.Run("cat /var/log/shop") == s_passwords[0]);
+        Eventually.Holds(() => host.Run("cat /var/log/shop") == s_passwords[0], what: "the service starts");
         Store(host, s_passwords[1]);
-        Await("the service restarts", () => host.Run("cat /var/log/shop") == string.Join('\n', s_passwords));
+        Eventually.Holds(
+            () => host.Run("cat /var/log/shop") == string.Join('\n', s_passwords),
+            what: "the service restarts");
         host.Run("systemctl show --property NRestarts --value shop").ShouldBe("0");
 
         foreach (var place in s_placesOfValues.Concat(s_otherPlaces))
@@ -68,7 +70,9 @@ internal sealed class SecretRotationTests
     private void Install(SystemdHost host)
     {
         host.Run("echo KVD_API__LISTEN=0.0.0.0:7402 | install -D /dev/stdin /etc/default/kvd; systemctl restart kvd");
-        Await("all nodes are up", () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")));
+        Eventually.Holds(
+            () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")),
+            what: "all nodes are up");
         host.Run($"kvctl history enable {{shop}}/; kvctl put {{shop}}/env/PLAIN {Plain}");
         host.Run("kvctl cluster ca > /root/ca.pem");
         host.Run(@"kvctl token create page --role read | sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");

@@ -54,7 +54,7 @@ internal sealed class SystemdCluster : IDisposable
         for (var number = 1; number <= Size; number++) _hosts.Add(new SystemdHost(number, _switch.Id));
         foreach (var host in _hosts)
         {
-            Await($"{host.Name} has booted", () => host.Try("systemctl is-system-running").ExitCode == 0);
+            Eventually.Holds(() => host.Try("systemctl is-system-running").ExitCode == 0, what: $"{host.Name} has booted");
             host.Run("cat >> /etc/hosts", string.Concat(_hosts.Select(other => $"{other.Address} {other.Name}\n")));
         }
     }
@@ -66,7 +66,9 @@ internal sealed class SystemdCluster : IDisposable
         foreach (var host in _hosts) host.Run("systemctl start kvd");
         var invitation = _hosts[0].Run("kvctl cluster init | grep kvd-join:");
         foreach (var host in _hosts.Skip(1)) host.Run("kvctl cluster join", invitation);
-        foreach (var host in _hosts) Await($"{host.Name} finds all nodes up", () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")));
+        foreach (var host in _hosts) Eventually.Holds(
+            () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")),
+            what: $"{host.Name} finds all nodes up");
     }
 
     /// <summary>The link goes down first. Otherwise the kernel would close the host's connections, which tells its peers at once.</summary>
@@ -74,13 +76,6 @@ internal sealed class SystemdCluster : IDisposable
     {
         SystemTool.Run("nsenter", $"--net=/proc/{_switch.Id}/ns/net", "ip", "link", "set", host.Name, "down");
         host.Dispose();
-    }
-
-    /// <summary>Waits for a condition whose check starts a process. The deadline is far above every goal, so that a busy machine fails no test.</summary>
-    public static void Await(string what, Func<bool> condition)
-    {
-        using var attempts = Eventually.Poll(condition).GetEnumerator();
-        Eventually.Holds(() => attempts.MoveNext() && attempts.Current, TimeSpan.FromSeconds(90), what);
     }
 
     /// <summary>The end of the journal of each host that is on.</summary>

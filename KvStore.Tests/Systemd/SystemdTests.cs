@@ -114,7 +114,9 @@ internal sealed class SystemdTests
             host.Install($"{Units}/{file}", page[file]);
         host.Install($"{Units}/billing.socket", "[Socket]\nListenStream=/run/billing.sock");
         host.Run("systemctl start billing.socket billing.service");
-        Await("the watchdog ends it", () => host.Run("systemctl show --property Result --value billing") == "watchdog");
+        Eventually.Holds(
+            () => host.Run("systemctl show --property Result --value billing") == "watchdog",
+            what: "the watchdog ends it");
     }
 
     [Test]
@@ -125,11 +127,15 @@ internal sealed class SystemdTests
         client.Run("kvctl cluster ca > /tmp/old.pem");
         Verifies("old.pem", server.Name).ShouldBeTrue();
 
-        Await("the key rotation has begun", () => client.Try("kvctl cluster rotate-key").ExitCode == 0);
+        Eventually.Holds(
+            () => client.Try("kvctl cluster rotate-key").ExitCode == 0,
+            what: "the key rotation has begun");
         client.Run("kvctl cluster ca > /tmp/both.pem");
         (Verifies("old.pem", server.Address), Verifies("both.pem", server.Address)).ShouldBe((true, true));
-        Await("the old key has ended", () => client.Try("kvctl cluster rotate-key --finish").ExitCode == 0);
-        Await("the old CA no longer verifies", () => !Verifies("old.pem", server.Address));
+        Eventually.Holds(
+            () => client.Try("kvctl cluster rotate-key --finish").ExitCode == 0,
+            what: "the old key has ended");
+        Eventually.Holds(() => !Verifies("old.pem", server.Address), what: "the old CA no longer verifies");
         Verifies("both.pem", server.Address).ShouldBeTrue();
 
         using PemFiles first = new(), second = new();
@@ -137,7 +143,7 @@ internal sealed class SystemdTests
         server.Run("printf 'KVD_TLS__%s_FILE=/etc/kvd/own.pem\\n' CERT KEY >> /etc/default/kvd; systemctl restart kvd");
         Verifies("root.pem", "kv.example").ShouldBeTrue();
         Deploy(second);
-        Await("the new certificate is in use", () => Verifies("root.pem", "kv.example"));
+        Eventually.Holds(() => Verifies("root.pem", "kv.example"), what: "the new certificate is in use");
 
         bool Verifies(string authority, string name) =>
             client.Try($"curl -fsS --cacert /tmp/{authority} --connect-to ::{server.Address}: https://{name}:7402/livez").ExitCode == 0;
@@ -158,7 +164,9 @@ internal sealed class SystemdTests
         balancer.Install($"{Units}/upstreams.service", page["upstreams.service"]);
         balancer.Install("/usr/local/bin/upstreams", page["/usr/local/bin/upstreams"], "755");
         balancer.Run("systemctl start nginx upstreams");
-        Await("the first list of upstreams is written", () => balancer.Try("test -e /etc/nginx/conf.d/upstreams.conf").ExitCode == 0);
+        Eventually.Holds(
+            () => balancer.Try("test -e /etc/nginx/conf.d/upstreams.conf").ExitCode == 0,
+            what: "the first list of upstreams is written");
 
         // Without retries, an upstream that is gone shows as a failed request.
         balancer.Install(
@@ -196,12 +204,14 @@ internal sealed class SystemdTests
         }
 
         foreach (var host in Hosts) host.Run("systemctl start backup.timer");
-        Await("the job runs", () => Lines("/var/tmp/runs").Any());
+        Eventually.Holds(() => Lines("/var/tmp/runs").Any(), what: "the job runs");
         var runner = Lines("/var/tmp/runs").ShouldHaveSingleItem().Host;
         AwaitWaiters("backup", runner);
         foreach (var host in Hosts) host.Run("touch /var/tmp/go");
 
-        Await("the timer has elapsed again on each host", () => Hosts.All(host => Number(host.Run("wc -l < /var/tmp/results")) >= 2));
+        Eventually.Holds(
+            () => Hosts.All(host => Number(host.Run("wc -l < /var/tmp/results")) >= 2),
+            what: "the timer has elapsed again on each host");
         Lines("/var/tmp/results").ShouldAllBe(result => result.Text == "success");
         Lines("/var/tmp/runs").ShouldBe([(runner, runner.Name)]);
     }
@@ -229,14 +239,16 @@ internal sealed class SystemdTests
         host.Install("/var/log/shop", "", "666");
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Run("systemctl start shop");
-        Await("the service starts", () => host.Run("wc -l < /var/log/shop") == "1");
+        Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "1", what: "the service starts");
         host.Install("/root/release.jsonl", """{"op":"put","key":"{shop}/env/PORT","value":"8081"}""");
         host.Run("kvctl batch @/root/release.jsonl");
-        Await("the service restarts", () => host.Run("wc -l < /var/log/shop") == "2");
+        Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "2", what: "the service restarts");
         host.Run("systemctl stop shop; systemctl show --property Result --property NRestarts shop | sort").ShouldBe("NRestarts=0\nResult=success");
 
         host.Run("sed -i 's/ --restart-on-change//' /etc/systemd/system/shop.service; systemctl daemon-reload; systemctl start shop");
-        Await("the program is the main process", () => host.Try("cat /proc/$(systemctl show --property MainPID --value shop)/comm").Out == "sleep\n");
+        Eventually.Holds(
+            () => host.Try("cat /proc/$(systemctl show --property MainPID --value shop)/comm").Out == "sleep\n",
+            what: "the program is the main process");
         host.Run("cut -d ' ' -f 2- /var/log/shop").Split('\n').ShouldBe([$"none {expected}", $"8081 {expected}", $"8081 {expected}"]);
         host.Run("cut -d ' ' -f 1 /var/log/shop").Split('\n').ShouldNotContain("0");
     }
@@ -252,9 +264,9 @@ internal sealed class SystemdTests
         const string Configured = @"grep -Eo '10\.0\.0\.[0-9]+' /etc/nginx/conf.d/upstreams.conf | sort";
         const string Answering = @"curl --silent --write-out '\n' 'http://127.0.0.1/[1-12]' | sort -u";
         var (addresses, names) = (string.Join('\n', hosts.Select(host => host.Address)), string.Join('\n', hosts.Select(host => host.Name)));
-        Await($"the upstreams are {addresses}", () => balancer.Run(Configured) == addresses);
+        Eventually.Holds(() => balancer.Run(Configured) == addresses, what: $"the upstreams are {addresses}");
         var writtenMs = Number(balancer.Run("date --reference /etc/nginx/conf.d/upstreams.conf +%s%3N"));
-        Await($"the answers come from {names}", () => balancer.Run(Answering) == names);
+        Eventually.Holds(() => balancer.Run(Answering) == names, what: $"the answers come from {names}");
         return writtenMs;
     }
 
@@ -280,9 +292,13 @@ internal sealed class SystemdTests
     private Note AwaitCopy(Note? after)
     {
         Note? copy = null;
-        Await("a copy starts", () => (copy = Notes().Find(note => note.Event == "start" && note.AtMs > (after?.AtMs ?? 0))) is not null);
+        Eventually.Holds(
+            () => (copy = Notes().Find(note => note.Event == "start" && note.AtMs > (after?.AtMs ?? 0))) is not null,
+            what: "a copy starts");
         copy!.Fence.ShouldBeGreaterThan(after?.Fence ?? 0);
-        Await("its fenced write is stored", () => copy.Host.Try("kvctl get {billing}/state").Out.TrimEnd() == copy.Host.Name);
+        Eventually.Holds(
+            () => copy.Host.Try("kvctl get {billing}/state").Out.TrimEnd() == copy.Host.Name,
+            what: "its fenced write is stored");
         AwaitWaiters("billing", copy.Host);
         return copy;
     }
@@ -290,7 +306,9 @@ internal sealed class SystemdTests
     private void AwaitWaiters(string service, SystemdHost holder)
     {
         foreach (var host in Hosts.Where(host => host.IsOn && host != holder))
-            Await($"{host.Name} names {holder.Name} as the holder", () => host.Run($"systemctl show --property StatusText {service}").Contains(holder.Name));
+            Eventually.Holds(
+                () => host.Run($"systemctl show --property StatusText {service}").Contains(holder.Name),
+                what: $"{host.Name} names {holder.Name} as the holder");
     }
 
     /// <summary>The starts and stops of billing on the hosts that are on, in the order of time.</summary>

@@ -37,7 +37,9 @@ internal sealed class TemplateUnitTests
         }
 
         first.Run("systemctl mask kvd; systemctl enable --now kvd@1 kvd@2 kvd@3");
-        Await("the instances are a cluster", () => KvdCluster.IsWritable(first.Try("kvctl cluster status --json")));
+        Eventually.Holds(
+            () => KvdCluster.IsWritable(first.Try("kvctl cluster status --json")),
+            what: "the instances are a cluster");
         first.Try("kvctl cluster status").Out.ShouldContain("run on one host (host1)");
         first.Try("kvctl doctor").Out.ShouldNotContain("does not start when this host boots");
         first.Install("/etc/writer", $"KVCTL_ENDPOINTS={first.Run("kvctl token create app")}\n");
@@ -46,9 +48,11 @@ internal sealed class TemplateUnitTests
         first.Run("systemctl start writer");
 
         foreach (var host in cluster.Hosts.Skip(1)) host.Run("systemctl start kvd");
-        Await("the other hosts have joined", () => first.Try("kvctl cluster status").Out.Contains("all 5 nodes are up", StringComparison.Ordinal));
+        Eventually.Holds(
+            () => first.Try("kvctl cluster status").Out.Contains("all 5 nodes are up", StringComparison.Ordinal),
+            what: "the other hosts have joined");
         foreach (var name in (string[])["host1-2", "host1-3"])
-            Await($"{name} has left", () => first.Try($"kvctl cluster leave {name}").ExitCode == 0);
+            Eventually.Holds(() => first.Try($"kvctl cluster leave {name}").ExitCode == 0, what: $"{name} has left");
         first.Run("systemctl disable --now kvd@2 kvd@3");
 
         first.Try("kvctl cluster status").Out.ShouldNotContain("run on one host");

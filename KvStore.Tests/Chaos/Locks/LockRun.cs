@@ -97,7 +97,7 @@ internal sealed class LockRun(ChaosCluster cluster, ChaosNemesis nemesis, WatchL
         foreach (var node in cluster.Nodes)
         {
             nemesis.Bring([new ChaosFault(ChaosFaultKind.Restart, 0, node.Number, 0)], stop);
-            KvdCluster.Within(HealthyWithinSeconds, () => Kvctl.Run(node.Endpoint, "cluster", "status", "--json"), KvdCluster.IsWritable);
+            Eventually.Holds(() => Kvctl.Run(node.Endpoint, "cluster", "status", "--json"), KvdCluster.IsWritable, TimeSpan.FromSeconds(HealthyWithinSeconds));
         }
     }
 
@@ -119,7 +119,7 @@ internal sealed class LockRun(ChaosCluster cluster, ChaosNemesis nemesis, WatchL
         watches.AllowRollback();
         foreach (var node in lost) node.Hold();
         string[] recover = ["cluster", "recover", .. lost.SelectMany(node => (string[])["--lost", node.Name]), "--yes"];
-        KvdCluster.Within(HealthyWithinSeconds, () => Kvctl.Run(survivor.LocalSocket, recover), result => result.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Run(survivor.LocalSocket, recover), result => result.ExitCode == 0, TimeSpan.FromSeconds(HealthyWithinSeconds));
         if (await watches.CompareAsync()) journal.Say("after the forced recovery, each watcher's copy equals a quorum scan");
     }
 }

@@ -83,9 +83,9 @@ internal sealed class ChaosCluster : IDisposable
         foreach (var node in Nodes) node.Start();
         var endpoints = string.Join(',', Endpoints);
         KvdCluster.Form([.. Nodes.Select(node => node.LocalSocket)], Partitions);
-        KvdCluster.Within(
-            FormWithinSeconds, () => Kvctl.Run(endpoints, "cluster", "status", "--json"), r =>
-                r.ExitCode == 0 && r.Json.GetProperty("without_primary").GetInt32() == 0);
+        Eventually.Holds(
+            () => Kvctl.Run(endpoints, "cluster", "status", "--json"), r =>
+                r.ExitCode == 0 && r.Json.GetProperty("without_primary").GetInt32() == 0, TimeSpan.FromSeconds(FormWithinSeconds));
     }
 
     public void Dispose()

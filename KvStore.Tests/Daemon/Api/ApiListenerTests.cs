@@ -87,11 +87,11 @@ internal sealed class ApiListenerTests
 
         statuses.ShouldBe([.. Enumerable.Repeat("HTTP/1.1 100", 16), .. Enumerable.Repeat("HTTP/1.1 429", 4)]);
         var small = _api.SendAsync("PUT /v1/keys/k", "v");
-        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty, Eventually.Promptly);
         _host.Requests.Single().Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
         (await small).Expect(507);
         uploads.ForEach(upload => upload.Dispose());
-        await Eventually.HoldsAsync(() => _limits.Count == 1);
+        await Eventually.HoldsAsync(() => _limits.Count == 1, Eventually.Promptly);
         (await StatusLineAsync(Own(await BeginUploadAsync()))).ShouldBe("HTTP/1.1 100");
 
         Task<Socket> BeginUploadAsync() => _api.BeginAsync($"PUT /v1/keys/k {s_head}Expect: 100-continue\r\nContent-Length: {Limits.ValueBytes}\r\n\r\n");
@@ -220,7 +220,7 @@ internal sealed class ApiListenerTests
     {
         using var slow = await _api.BeginAsync("GET /v1/keys/k HTTP/1.1\r\nHos");
         await ApiClient.ReadToEndAsync(slow);
-        await Eventually.HoldsAsync(() => _limits.Count == 0);
+        await Eventually.HoldsAsync(() => _limits.Count == 0, Eventually.Promptly);
     }
 
     [TestCase("127.0.0.1", false, true)]

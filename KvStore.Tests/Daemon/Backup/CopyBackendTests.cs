@@ -76,7 +76,7 @@ internal sealed class CopyBackendTests(bool isCurrent) : CopyFixture
         var address = $"127.0.0.1:{port}";
         string[] serve = ["serve", protocol, Remote.Path, "--addr", address, "--config=/dev/null", "--cache-dir", Tools];
         var server = new BackgroundProcess([CurrentRclone.Require(), .. serve, .. options]);
-        Eventually.Holds(() => server.Error.Contains(address) || !server.IsRunning, TimeSpan.FromMinutes(1));
+        Eventually.Holds(() => server.Error.Contains(address) || !server.IsRunning);
         return server;
     }
 }

@@ -87,7 +87,7 @@ public sealed class DevCommandTests
     private static async Task RunFixtureAsync(string directory, Action<JsonElement> use)
     {
         using var dev = new BackgroundProcess(KvdBinary.Path, "dev", "--listen", "127.0.0.1:0", "--json", "--data-dir", directory);
-        await Eventually.HoldsAsync(() => dev.Out.EndsWith('\n') || !dev.IsRunning, TimeSpan.FromMinutes(2));
+        await Eventually.HoldsAsync(() => dev.Out.EndsWith('\n') || !dev.IsRunning);
         var ready = dev.Out;
         use(JsonElement.Parse(ready));
         dev.Signal(BackgroundProcess.SigTerm);

@@ -31,7 +31,7 @@ internal sealed class ConnectionLimitsTests
         var client = Connect(limits, host, pending: 0);
         limits.UsesOf(host.Cluster!).ShouldBe([new TokenUse("anybody", 1, 0)]);
         host.Secure();
-        Eventually.Holds(() => client.IsClosed);
+        Eventually.Holds(() => client.IsClosed, Eventually.Promptly);
     }
 
     private static Client Connect(ConnectionLimits limits, StubHost host, int pending)

@@ -154,8 +154,8 @@ public sealed class HttpEndpointTests
         var before = Volatile.Read(ref _largeAnswers);
         await socket.SendAsync(Encoding.ASCII.GetBytes("GET /large HTTP/1.1\r\n\r\n"));
         // That a connection is open cannot be waited for: on a busy machine its time may be over before the test looks.
-        Eventually.Holds(() => Volatile.Read(ref _largeAnswers) > before);
-        Eventually.Holds(() => endpoint.Connections == 0);
+        Eventually.Holds(() => Volatile.Read(ref _largeAnswers) > before, Eventually.Promptly);
+        Eventually.Holds(() => endpoint.Connections == 0, Eventually.Promptly);
     }
 
     [Test]

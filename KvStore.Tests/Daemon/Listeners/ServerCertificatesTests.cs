@@ -73,7 +73,7 @@ public sealed class ServerCertificatesTests
         var refresh = source.RefreshAsync();
         source.Current().TargetCertificate.MatchesHostname("10.0.0.8").ShouldBeTrue();
         resolver.SetResult(["n1.corp.example"]);
-        Eventually.Holds(() => refresh.IsCompleted);
+        Eventually.Holds(() => refresh.IsCompleted, Eventually.Promptly);
         source.Current().TargetCertificate.MatchesHostname("n1.corp.example").ShouldBeTrue();
     }
 

@@ -54,7 +54,7 @@ public sealed class PeerLinksTests
         foreach (var node in left) node.Links.Adopt(FileOf(third));
         left[0].Links.TrySend(three[1].Member.Id, PeerLane.Log, PeerFrame.Status, 8, "for your clients"u8).ShouldBeTrue();
         Eventually.Holds(() => three[1].Heard.ContainsKey((left[0].Member.Id, 8)));
-        Eventually.Holds(() => three[1].Up.Count == 0, TimeSpan.FromSeconds(20));
+        Eventually.Holds(() => three[1].Up.Count == 0);
         Eventually.Holds(() => left.All(node => node.Refused > 0 || node == three[0]));
         three[1].Up.ShouldBeEmpty();
         left.Any(node => node.Links.TrySend(three[1].Member.Id, PeerLane.Control, PeerFrame.Status, 0, default)).ShouldBeFalse();

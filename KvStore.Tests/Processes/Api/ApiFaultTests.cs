@@ -14,7 +14,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task Adds_and_a_wait_go_through_the_death_of_another_node()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Api with { Variables = null });
+        using var cluster = new KvdCluster(ClusterOptions.Api with { HasFailover = true });
         using var api = cluster.Client();
         var waiting = api.SendAsync("GET /v1/keys?prefix=late/&wait=2m&timeout=1m", null, $"If-None-Match: {(await api.SendAsync("GET /v1/keys")).ETag}");
         var done = 0;
@@ -37,7 +37,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task Without_a_quorum_writes_and_waits_fail_and_local_reads_answer()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Api with { Variables = null });
+        using var cluster = new KvdCluster(ClusterOptions.Api with { HasFailover = true });
         using var api = cluster.Client();
         (await api.SendAsync("PUT /v1/keys/kept", "v")).Expect(200);
         await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/keys/kept?read=nearest")).Status == 200);
@@ -83,14 +83,15 @@ internal sealed class ApiFaultTests
 
         foreach (var node in followers) node.Signal(BackgroundProcess.SigCont);
         await api.SendAsync($"DELETE /v1/locks/{key}?lease={lease}&timeout=1m");
-        await Eventually.HoldsAsync(async () => (await api.SendAsync($"POST /v1/locks/{key}")).Status == 200);
+        await Eventually.HoldsAsync(async () => (await api.SendAsync($"POST /v1/locks/{key}")).Status == 200,
+            Eventually.Promptly);
     }
 
     [Test]
     public async Task A_node_without_a_cluster_says_so_on_every_route_that_needs_one()
     {
         var (directory, port) = (Directory.CreateTempSubdirectory("kvd-test-"), KvdBinary.FreePort());
-        using (var node = new KvdProcess("n1", directory.FullName, new Dictionary<string, string>()))
+        using (var node = new KvdProcess("n1", directory.FullName))
         {
             node.Start("--api", $"127.0.0.1:{port}");
             await Eventually.HoldsAsync(() => node.Log.Contains("the HTTP API listens"));

@@ -50,17 +50,17 @@ internal sealed class WorkQueueTests
             var worker = WorkAsync(client, stop.Token);
             if (round < 3)
             {
-                await Eventually.HoldsAsync(() => _lines.Count > own && _workers[first..].All(other => LinesOf(other).Length > 0), s_patience);
+                await Eventually.HoldsAsync(() => _lines.Count > own && _workers[first..].All(other => LinesOf(other).Length > 0));
                 var primary = cluster[KvdCluster.Retry(() => cluster.Endpoints, "put", "{mail}", "", "--json").Json.GetProperty("primary").GetString()!];
                 primary.Kill();
                 var before = Lines.Count;
-                await Eventually.HoldsAsync(() => Lines.Count > before + 100, s_patience);
+                await Eventually.HoldsAsync(() => Lines.Count > before + 100);
                 primary.Start();
             }
             else
             {
                 // The claims of the killed workers last for 15 s, and a new primary may add as much.
-                await Eventually.HoldsAsync(async () => !await kv.ScanRecordsAsync("shop/{mail}/").AnyAsync(), s_patience);
+                await Eventually.HoldsAsync(async () => !await kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
             }
 
             // Without its connections, the C# worker cannot revoke its lease either.

@@ -24,7 +24,7 @@ internal sealed class ClientCertificateTests
     {
         _authority = new PemFiles();
         File.WriteAllText(AuthorityPath, _authority.Root);
-        var variables = new Dictionary<string, string>(KvdCluster.PatientNodes) { ["KVD_TLS__CLIENT_CA_FILE"] = AuthorityPath };
+        var variables = new Dictionary<string, string> { ["KVD_TLS__CLIENT_CA_FILE"] = AuthorityPath };
         _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, Variables = variables });
         _cluster.Secret("app.one", "--prefix", "{etcd}app/");
     }

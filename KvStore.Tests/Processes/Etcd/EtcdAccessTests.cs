@@ -72,10 +72,10 @@ internal sealed class EtcdAccessTests
         await _all.CallAsync<LockResponse>("Lock/Lock", request);
         using var etcd = await _cluster.Etcd().LogInAsync("revoked", _cluster.Secret("revoked", "--prefix", "{etcd}revoked/"));
         var waiting = etcd.CallAsync<LockResponse>("Lock/Lock", request);
-        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 2);
+        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 2, Eventually.Promptly);
         _cluster.Done("token", "revoke", "revoked");
         (await SucceedsAsync(waiting)).ShouldBeFalse();
-        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 1);
+        await Eventually.HoldsAsync(async () => (await _all.SendAsync(Range("revoked/*"))).Count == 1, Eventually.Promptly);
     }
 
     [Test]
@@ -194,10 +194,10 @@ internal sealed class EtcdAccessTests
         using var first = await _cluster.Etcd().LogInAsync("brief", _cluster.Secret("brief"));
         using var second = _cluster.Etcd(1);
         second.Token = first.Token;
-        await Eventually.HoldsAsync(() => SucceedsAsync(second.PutAsync("brief")));
+        await Eventually.HoldsAsync(() => SucceedsAsync(second.PutAsync("brief")), Eventually.Promptly);
         using var stream = (await second.WatchAsync(Watch("brief"))).Stream;
         _cluster.OutputOf("token", "revoke", "brief");
-        await Eventually.HoldsAsync(async () => !await SucceedsAsync(second.GetAsync("brief")));
+        await Eventually.HoldsAsync(async () => !await SucceedsAsync(second.GetAsync("brief")), Eventually.Promptly);
         await _all.PutAsync("brief", "later");
         await RefusalOf(stream.NextAsync());
         (await RefusalOf(first.GetAsync("brief"))).ShouldBe("Unauthenticated: etcdserver: invalid auth token");

@@ -228,7 +228,7 @@ internal sealed class EtcdDataTests
     {
         using var stream = (await _etcd.WatchAsync(new(Watch("quiet")) { ProgressNotify = true })).Stream;
         var revision = await _etcd.PutAsync("elsewhere");
-        await Eventually.HoldsAsync(async () => (await stream.NextAsync()).Header.Revision >= revision);
+        await Eventually.HoldsAsync(async () => (await stream.NextAsync()).Header.Revision >= revision, Eventually.Promptly);
     }
 
     /// <summary>The gateway's client has no timer of its own, so it gets its error after the node's cleanup.</summary>

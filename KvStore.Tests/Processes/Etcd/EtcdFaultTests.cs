@@ -15,7 +15,7 @@ internal sealed class EtcdFaultTests
     private KvdCluster _cluster = null!;
 
     [SetUp]
-    public void Start() => _cluster = new KvdCluster(ClusterOptions.Etcd with { Variables = null });
+    public void Start() => _cluster = new KvdCluster(ClusterOptions.Etcd with { HasFailover = true });
 
     [TearDown]
     public void Stop() => _cluster.Dispose();
@@ -67,7 +67,7 @@ internal sealed class EtcdFaultTests
     public async Task A_starting_node_ends_no_stream_with_the_text_at_which_clients_give_up()
     {
         foreach (var node in _cluster.Nodes) node.Kill();
-        _cluster.Nodes[0].Start();
+        _cluster.Nodes[0].Launch();
         await Eventually.HoldsAsync(async () =>
         {
             using var early = _cluster.Etcd();
@@ -86,7 +86,7 @@ internal sealed class EtcdFaultTests
         refusals.ShouldAllBe(refusal => refusal == "Unavailable: kvd: this node reaches no primary");
 
         _cluster.Nodes[1].Start();
-        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.GetAsync("k")), TimeSpan.FromMinutes(1));
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.GetAsync("k")));
         await idle.SendAsync(new LeaseId { ID = 1 });
         (await idle.NextAsync()).ID.ShouldBe(1);
     }
@@ -102,9 +102,9 @@ internal sealed class EtcdFaultTests
         var leases = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => etcd.GrantAsync()));
         var leader = (await CampaignAsync(etcd, leases[0])).Leader;
         var failing = CampaignAsync(impatient, leases[1]);
-        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 2);
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 2, Eventually.Promptly);
         var waiting = CampaignAsync(etcd, leases[2]);
-        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 3);
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).Count == 3, Eventually.Promptly);
 
         var others = _cluster.Nodes.Where((_, node) => node != own).ToList();
         others.ForEach(node => node.Signal(BackgroundProcess.SigStop));
@@ -112,8 +112,8 @@ internal sealed class EtcdFaultTests
         for (var i = 0; i < 2; i++) await RefusalOf(etcd.GetAsync("k"));
         others.ForEach(node => node.Signal(BackgroundProcess.SigCont));
 
-        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.PutAsync("k")));
-        await Eventually.HoldsAsync(async () => (await QueueAsync()).SequenceEqual([leases[0], leases[2]]));
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.PutAsync("k")), Eventually.Promptly);
+        await Eventually.HoldsAsync(async () => (await QueueAsync()).SequenceEqual([leases[0], leases[2]]), Eventually.Promptly);
         await etcd.CallAsync<EmptyResponse>("Election/Resign", new LeaderUpdate { Leader = leader });
         (await waiting).Leader.Lease.ShouldBe(leases[2]);
         (await QueueAsync()).ShouldBe([leases[2]]);
@@ -134,18 +134,18 @@ internal sealed class EtcdFaultTests
         var leader = (await CampaignAsync(etcd, await etcd.GrantAsync())).Leader;
         var (winner, loser) = (await etcd.GrantAsync(), await etcd.GrantAsync());
         var waiting = CampaignAsync(etcd, winner);
-        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is not null);
+        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is not null, Eventually.Promptly);
         var created = (await PlaceAsync(winner))!.CreateRevision;
         _ = CampaignAsync(abandoned, winner);
-        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is { Version: > 1 });
+        await Eventually.HoldsAsync(async () => await PlaceAsync(winner) is { Version: > 1 }, Eventually.Promptly);
         abandoned.Dispose();
 
         // These calls leave later, so the withdrawal of the abandoned call has run when their key is gone.
         _ = (CampaignAsync(repeating, loser), CampaignAsync(late, loser));
-        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is { Version: > 1 });
+        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is { Version: > 1 }, Eventually.Promptly);
         repeating.Dispose();
         late.Dispose();
-        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is null);
+        await Eventually.HoldsAsync(async () => await PlaceAsync(loser) is null, Eventually.Promptly);
 
         await etcd.CallAsync<EmptyResponse>("Election/Resign", new LeaderUpdate { Leader = leader });
         (await waiting).Leader.Rev.ShouldBe(created);
@@ -160,7 +160,7 @@ internal sealed class EtcdFaultTests
         using EtcdClient stopping = _cluster.Etcd(0), other = _cluster.Etcd(1);
         await CampaignAsync(stopping, await other.GrantAsync());
         var waiting = CampaignAsync(stopping, await other.GrantAsync());
-        await Eventually.HoldsAsync(async () => (await other.SendAsync(Range("boss/*"))).Count == 2);
+        await Eventually.HoldsAsync(async () => (await other.SendAsync(Range("boss/*"))).Count == 2, Eventually.Promptly);
         _cluster.Nodes[0].Stop().ShouldBe(0);
         (await RefusalOf(waiting)).ShouldBe("Unavailable: etcdserver: server stopped");
         (await other.SendAsync(Range("boss/*"))).Count.ShouldBe(1);
@@ -176,14 +176,14 @@ internal sealed class EtcdFaultTests
         async Task<int> CountAfterRestartAsync()
         {
             _cluster.Nodes[2].Kill();
-            _cluster.Nodes[2].Start();
+            _cluster.Nodes[2].Launch();
             Task<MemberListResponse> list = null!;
             await Eventually.HoldsAsync(async () =>
             {
                 using var etcd = _cluster.Etcd(2);
                 list = etcd.CallAsync<MemberListResponse>("Cluster/MemberList", new EmptyRequest());
                 return await SucceedsAsync(list);
-            }, TimeSpan.FromMinutes(1));
+            });
             return (await list).Members.Count;
         }
     }

@@ -19,7 +19,7 @@ internal sealed class EtcdLimitTests
 
     [OneTimeSetUp]
     public void Start() => _cluster = new KvdCluster(
-        ClusterOptions.Etcd with { Variables = new Dictionary<string, string>(KvdCluster.PatientNodes) { ["DOTNET_GCHeapHardLimit"] = "0x20000000" } });
+        ClusterOptions.Etcd with { Variables = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "0x20000000" } });
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();

@@ -14,15 +14,13 @@ namespace KvStore.Tests.Processes.Etcd;
 [Slow]
 internal sealed class EtcdRestartTests
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
-
     private KvdCluster _cluster = null!;
 
     [SetUp]
     public void Start()
     {
         if (!File.Exists("/usr/bin/etcdctl")) Assert.Ignore("etcd is not installed");
-        _cluster = new KvdCluster(ClusterOptions.Etcd with { Variables = null });
+        _cluster = new KvdCluster(ClusterOptions.Etcd with { HasFailover = true });
     }
 
     [TearDown]
@@ -51,7 +49,7 @@ internal sealed class EtcdRestartTests
         }
 
         var renewed = renewals.Out;
-        await Eventually.HoldsAsync(() => renewals.Out != renewed, s_patience);
+        await Eventually.HoldsAsync(() => renewals.Out != renewed);
         renewals.Out.ShouldNotContain("expired");
         (await KeysAsync()).ShouldBe(keys);
         (locker.Out, candidate.Out).ShouldBe(("", ""));
@@ -68,7 +66,7 @@ internal sealed class EtcdRestartTests
     {
         var signal = isKilled ? BackgroundProcess.SigKill : BackgroundProcess.SigTerm;
         nodes.ForEach(node => node.Signal(signal));
-        Eventually.Holds(() => !nodes.Exists(node => node.IsRunning), s_patience);
+        Eventually.Holds(() => !nodes.Exists(node => node.IsRunning));
         nodes.ForEach(node => node.Start());
     }
 
@@ -89,7 +87,7 @@ internal sealed class EtcdRestartTests
         {
             using var etcd = _cluster.Etcd();
             return await SucceedsAsync(attempt = call(etcd));
-        }, s_patience);
+        });
         return await attempt;
     }
 }

@@ -22,7 +22,7 @@ internal sealed class PatroniTests
     {
         PatroniMember.Require();
         _directory = Directory.CreateTempSubdirectory("kvd-patroni-").FullName;
-        _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, Variables = null });
+        _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, HasFailover = true });
         _members = [new PatroniMember("a", _directory), new PatroniMember("b", _directory)];
         var page = new HowTo("run-patroni.md");
         var secret = Run($"chmod 777 .; umask 022\n{page.Credentials()}mv ca.pem kvd-ca.pem; echo $secret");
@@ -53,20 +53,20 @@ internal sealed class PatroniTests
             _cluster.Nodes[node].Kill();
             BothHearOfAChange(megabytes: 10 + node);
             _cluster.Nodes[node].Start();
-            KvdCluster.Within(60, () => Kvctl.Run(_cluster.Nodes[node].LocalSocket, "cluster", "status", "--json"), status => status.ExitCode == 0);
+            Eventually.Holds(() => Kvctl.Run(_cluster.Nodes[node].LocalSocket, "cluster", "status", "--json"), status => status.ExitCode == 0);
         }
 
         primary.Log.ShouldNotContain("demot", Case.Insensitive);
         primary.Order("switchover", "--force", "--candidate", replica.Name);
         (primary, replica) = (replica, primary);
-        Await(() => primary.IsPrimary && replica.IsStreaming);
+        Eventually.Holds(() => primary.IsPrimary && replica.IsStreaming);
 
         primary.Crash();
         var sinceCrash = Stopwatch.StartNew();
-        Await(() => replica.IsPrimary);
+        Eventually.Holds(() => replica.IsPrimary);
         sinceCrash.Elapsed.TotalSeconds.ShouldBeGreaterThan(PatroniMember.TtlSeconds / 2, "the lease has ended early");
         primary.Start(_store);
-        Await(() => primary.IsStreaming);
+        Eventually.Holds(() => primary.IsStreaming);
     }
 
     [Test]
@@ -81,30 +81,28 @@ internal sealed class PatroniTests
         foreach (var member in _members) member.StopPatroni();
         Run($"export ETCDCTL_ENDPOINTS={etcd.Url}\n{new HowTo("run-patroni.md")["move.sh"]}");
         foreach (var member in new[] { replica, primary }) member.Start(_store);
-        Await(() => Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "{etcd}/service/main/leader").Out.Trim() == primary.Name);
+        Eventually.Holds(() => Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "{etcd}/service/main/leader").Out.Trim() == primary.Name);
         primary.Order("resume", "--wait");
 
         _members.ShouldAllBe(member => member.Query("show work_mem") == "7MB");
         BothHearOfAChange(megabytes: 8);
-        Await(() => replica.IsStreaming);
+        Eventually.Holds(() => replica.IsStreaming);
         (primary.IsPrimary, primary.Query("select pg_postmaster_start_time()")).ShouldBe((true, started));
     }
-
-    private static void Await(Func<bool> condition) => KvdCluster.Within(120, condition, holds => holds);
 
     private (PatroniMember Primary, PatroniMember Replica) Bootstrap(string store)
     {
         foreach (var member in _members) member.Start(store);
 
         // PostgreSQL streams before Patroni ends its bootstrap, and until then Patroni can miss a change of the configuration.
-        Await(() => _members.Any(member => member.IsStreaming && member.Log.Contains("a secondary, and following a leader")));
+        Eventually.Holds(() => _members.Any(member => member.IsStreaming && member.Log.Contains("a secondary, and following a leader")));
         return (_members.Single(member => member.IsPrimary), _members.Single(member => !member.IsPrimary));
     }
 
     private void BothHearOfAChange(int megabytes)
     {
         _members[0].Order("edit-config", "--force", "-p", $"work_mem={megabytes}MB");
-        Await(() => _members.All(member => member.Query("show work_mem") == $"{megabytes}MB"));
+        Eventually.Holds(() => _members.All(member => member.Query("show work_mem") == $"{megabytes}MB"));
         _members.Count(member => member.IsPrimary).ShouldBe(1);
     }
 

@@ -83,7 +83,7 @@ internal sealed class ChildProcessTests : ServiceFixture
         if (ofKvctl) holder.Signal(SigKill);
         if (ofGuard) Signal(pids[0], SigKill);
         holder.End().ExitCode.ShouldBe(137);
-        Eventually.Holds(() => !pids.Any(IsAlive));
+        Eventually.Holds(() => !pids.Any(IsAlive), Eventually.Promptly);
     }
 
     [Test]
@@ -96,10 +96,10 @@ internal sealed class ChildProcessTests : ServiceFixture
         holder.Signal(SigUsr1);
         holder.Prints("forwarded");
         holder.Signal(SigStop);
-        Eventually.Holds(() => StateOf(holder.Id) == 'T');
+        Eventually.Holds(() => StateOf(holder.Id) == 'T', Eventually.Promptly);
         Signal(pids[0], SigKill);
         holder.Signal(SigKill);
-        Eventually.Holds(() => !pids.Any(IsAlive));
+        Eventually.Holds(() => !pids.Any(IsAlive), Eventually.Promptly);
     }
 
     [Test]
@@ -188,8 +188,7 @@ internal sealed class ChildProcessTests : ServiceFixture
         {
             var bytes = new byte[1024];
             Eventually.Holds(
-                () => bytes.AsSpan(0, systemd.Receive(bytes)).StartsWith(Encoding.ASCII.GetBytes(start)),
-                TimeSpan.FromSeconds(60));
+                () => bytes.AsSpan(0, systemd.Receive(bytes)).StartsWith(Encoding.ASCII.GetBytes(start)));
         }
     }
 

@@ -70,7 +70,7 @@ internal sealed class EditorTests : ServiceFixture
     {
         using var edit = Edit("echo ready; read line").Prints("ready");
         edit.Signal(signal);
-        Eventually.Holds(() => !edit.IsRunning);
+        Eventually.Holds(() => !edit.IsRunning, Eventually.Promptly);
         Directory.GetDirectories(_temporary).ShouldBeEmpty();
         edit.Type("\n");
         edit.End().ExitCode.ShouldNotBe(0);

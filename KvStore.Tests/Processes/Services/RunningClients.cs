@@ -136,7 +136,8 @@ internal sealed class RunningClients : IDisposable
     {
         var values = new ConcurrentStack<string>();
         var turn = 0;
-        var running = Task.Factory.StartNew(() => Eventually.Poll(Try).First(error => error is not null || _isDisposed), TaskCreationOptions.LongRunning);
+        var running = Task.Factory.StartNew(
+            () => Eventually.Holds(Try, error => error is not null || _isDisposed, TimeSpan.MaxValue), TaskCreationOptions.LongRunning);
         All.Add(new RunningClient(
             name, value => values.FirstOrDefault() == value, () => running.IsCompleted ? running.Result : null, () => string.Join(' ', values)));
 

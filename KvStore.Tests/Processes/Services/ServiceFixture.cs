@@ -10,12 +10,12 @@ internal abstract class ServiceFixture
 
     protected KvdCluster Cluster { get; private set; } = null!;
 
-    protected virtual IReadOnlyDictionary<string, string> NodeVariables => KvdCluster.PatientNodes;
+    protected virtual ClusterOptions Options => ClusterOptions.Default;
 
     protected static string Key => $"{{{TestContext.CurrentContext.Test.ID}}}/key";
 
     [OneTimeSetUp]
-    public void StartCluster() => Cluster = new KvdCluster(NodeVariables, partitions: 16);
+    public void StartCluster() => Cluster = new KvdCluster(Options);
 
     [OneTimeTearDown]
     public void StopCluster() => Cluster.Dispose();
@@ -32,7 +32,7 @@ internal abstract class ServiceFixture
         var failed => throw new AssertionException(failed.ToString()),
     };
 
-    protected void WaitForValue(string key, string? value) => KvdCluster.Within(60, () => ValueOf(key), found => found == value);
+    protected void WaitForValue(string key, string? value) => Eventually.Holds(() => ValueOf(key), found => found == value);
 
     protected ProcessResult Shell(string script)
     {

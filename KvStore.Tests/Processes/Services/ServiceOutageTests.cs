@@ -10,7 +10,7 @@ internal sealed class ServiceOutageTests
     [Slow]
     public void An_outage_stops_a_holder_but_no_registered_service_and_new_commands_wait_for_its_end()
     {
-        using var cluster = new KvdCluster(partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         using var holder = Start("lock", "held", "--", "sh", "-c", "trap 'echo stopping' TERM; echo running; while :; do sleep 600 & wait; done")
             .Prints("running");
         using var old = Start("register", "web/old", "1", "--", "sh", "-c", "echo running; read line").Prints("running");
@@ -29,10 +29,10 @@ internal sealed class ServiceOutageTests
         holder.Out.ShouldContain("stopping");
         holder.Error.ShouldContain("was killed");
 
-        foreach (var node in cluster.Nodes) node.Start();
+        KvdProcess.Start(cluster.Nodes);
         foreach (var command in (BackgroundProcess[])[waiter, configured, job])
             command.End().Out.ShouldBe("started\n", command.End().ToString());
-        KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "scan", "web/", "--quorum").Out, found => found == "web/old\t1\nweb/young\t2\n");
+        Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "scan", "web/", "--quorum").Out, found => found == "web/old\t1\nweb/young\t2\n");
         (old.IsRunning, young.IsRunning).ShouldBe((true, true));
 
         BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(cluster.Endpoints, arguments);
@@ -42,7 +42,7 @@ internal sealed class ServiceOutageTests
     [Slow]
     public void A_job_that_succeeds_during_an_outage_is_not_repeated()
     {
-        using var cluster = new KvdCluster(partitions: 16);
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
         using var job = Start("run-once", "job", "--every", "1h").Prints("running");
         using var waiter = Start("run-once", "job", "--every", "1h").Prints("waiting for the lock");
 
@@ -52,7 +52,7 @@ internal sealed class ServiceOutageTests
         job.Type("\n");
         waiter.Type("\n");
         clock.End().ExitCode.ShouldBe(11);
-        foreach (var node in cluster.Nodes) node.Start();
+        KvdProcess.Start(cluster.Nodes);
         (job.End().ExitCode, waiter.End().ExitCode, waiter.Out).ShouldBe((0, 0, ""), job.Error);
 
         BackgroundProcess Start(params string[] words) =>

@@ -52,7 +52,7 @@ internal sealed class SpawnTests
             ProcessSyscalls.FileControl(descriptor, SetSignal, SigUrg).ShouldBe(0);
             ProcessSyscalls.FileControl(descriptor, SetLease, WriteLease).ShouldBe(0);
             using var child = new BackgroundProcess("dotnet", typeof(SpawnTests).Assembly.Location, Verb, $"{folder}/run");
-            Eventually.Holds(() => child.Out.EndsWith('\n'), TimeSpan.FromSeconds(60));
+            Eventually.Holds(() => child.Out.EndsWith('\n'));
             var failedThread = child.Pids()[0];
             Eventually.Holds(() => BackgroundProcess.StateOf(failedThread) is 'S' or null);
             ProcessSyscalls.FileControl(descriptor, SetLease, NoLease).ShouldBe(0);

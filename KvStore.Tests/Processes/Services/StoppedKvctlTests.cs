@@ -9,7 +9,7 @@ namespace KvStore.Tests.Processes.Services;
 internal sealed class StoppedKvctlTests : ServiceFixture
 {
     /// <summary>No lease expires during the first five election timeouts, so these tests need the usual one.</summary>
-    protected override IReadOnlyDictionary<string, string> NodeVariables => new Dictionary<string, string>();
+    protected override ClusterOptions Options => ClusterOptions.Failover;
 
     [Test]
     [Slow]

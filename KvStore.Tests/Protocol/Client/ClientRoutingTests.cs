@@ -156,7 +156,8 @@ public sealed class ClientRoutingTests
         foreach (var node in nodes) node.Topology = StubNode.TopologyOf([nodes[0], nodes[1], nodes[3]], Partitions, version: 2);
         nodes[2].Kill();
         var seed = 0;
-        await Eventually.HoldsAsync(() => client.PutAsync(Encoding.UTF8.GetBytes($"key-{seed++}"), default).AsTask().GetAwaiter().GetResult().Primary == 4);
+        await Eventually.HoldsAsync(() => client.PutAsync(Encoding.UTF8.GetBytes($"key-{seed++}"), default).AsTask().GetAwaiter().GetResult().Primary == 4,
+            Eventually.Promptly);
         client.KnownTopology!.Version.ShouldBe(2UL);
         await Stop(nodes);
     }
@@ -321,7 +322,7 @@ public sealed class ClientRoutingTests
         await using var client = await Connect(nodes[..3]);
         foreach (var node in nodes) node.Topology = StubNode.TopologyOf(nodes, Partitions, version: 2);
         await client.GetAsync("k"u8.ToArray());
-        await Eventually.HoldsAsync(() => client.KnownTopology!.Version == 2);
+        await Eventually.HoldsAsync(() => client.KnownTopology!.Version == 2, Eventually.Promptly);
         await Stop(nodes);
     }
 
@@ -395,7 +396,7 @@ public sealed class ClientRoutingTests
         (nodes[1].Handler, nodes[1].Mute) = (_ => { }, true);
         var lost = client.PutAsync(key, default).AsTask();
         await Eventually.HoldsAsync(() => client.PutAsync(key, default, new WriteOptions(Timeout: TimeSpan.FromMilliseconds(50)))
-            .AsTask().ContinueWith(put => put.IsCompletedSuccessfully).Result);
+            .AsTask().ContinueWith(put => put.IsCompletedSuccessfully).Result, Eventually.Promptly);
         lost.IsCompleted.ShouldBeFalse("the connection is as it was");
         await Stop(nodes);
     }

@@ -45,7 +45,7 @@ public sealed class LaterReleaseTests
         var next = StubNode.TopologyOf(nodes, 16, version: 2);
         foreach (var node in nodes) node.Topology = next;
         foreach (var node in nodes) node.Tell(FrameType.TopologyChanged, new TopologyChanged(2).Encode);
-        await Eventually.HoldsAsync(() => client.KnownTopology.Version == 2);
+        await Eventually.HoldsAsync(() => client.KnownTopology.Version == 2, Eventually.Promptly);
         await Stop(nodes);
     }
 

@@ -123,11 +123,11 @@ public sealed class TlsRecordTests
         using var client = new BackgroundProcess("openssl", "s_client", "-brief", "-connect", $"{listener.LocalEndpoint}");
         using var link = await TlsLink.AnswerAsync(loops.Serve(await listener.AcceptSocketAsync().WaitAsync(s_deadline)), [_key], default);
         client.Type("K\n");
-        await Eventually.HoldsAsync(() => client.Error.Contains("KEYUPDATE\n"), s_deadline);
+        await Eventually.HoldsAsync(() => client.Error.Contains("KEYUPDATE\n"));
         client.Type("ask\n");
         (await link.Input.ReadAtLeastAsync(4).AsTask().WaitAsync(s_deadline)).Buffer.ToArray().ShouldBe("ask\n"u8.ToArray());
         (await link.SendAsync("answer\n"u8.ToArray())).ShouldBeTrue();
-        await Eventually.HoldsAsync(() => client.Out == "answer\n", s_deadline);
+        await Eventually.HoldsAsync(() => client.Out == "answer\n");
     }
 
     /// <summary>Returns the records of the messages, each sent by itself.</summary>
