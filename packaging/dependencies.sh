@@ -61,10 +61,42 @@ need_rpm_tools() {
 # need_python_module MODULE: Debian's package of it, for Debian's Python.
 need_python_module() { /usr/bin/python3 -c "import $1" 2> /dev/null || apt_install --no-install-recommends "python3-$1"; }
 
+# provider_of VIRTUAL: prints PACKAGE=VERSION of a package that provides it, or nothing.
+provider_of() {
+  LC_ALL=C apt-cache showpkg "$1" | awk 'below && !seen++ { print $1 "=" $2 } /^Reverse Provides:/ { below = 1 }'
+}
+
+# out/tools/node-types/node_modules: @types/node, and undici-types, which it imports. Debian has the former in its
+# nodejs. That package is only unpacked, because an installation would replace a Node from another source.
+need_node_types() (
+  target=$PWD/out/tools/node-types
+  [[ ! -d $target/node_modules/@types/node ]] || return 0
+  remedy="npm install --prefix out/tools/node-types @types/node@18"
+  command -v apt-get > /dev/null || fail "please run: $remedy"
+  work=$(mktemp -d) || exit
+  trap 'rm -rf "$work"' EXIT
+  cd "$work" || exit
+  download() {
+    apt-get download -qq "$(provider_of node-types-node)" "$(provider_of node-undici-types)" 2> errors
+  }
+  say "unpacking @types/node from the packages of apt"
+  download || { [[ $(id -u) == 0 ]] && apt-get update -qq && download; } ||
+    fail "apt cannot download @types/node: $(cat errors). Please run 'sudo apt-get update', or: $remedy"
+  for package in ./*.deb; do dpkg-deb --extract "$package" . || exit; done
+  # Debian 12 omits this file. @types/node needs only these exports of it.
+  index=usr/share/nodejs/undici-types/index.d.ts
+  [[ -f $index ]] ||
+    printf 'export %s from "./%s";\n' '*' fetch '*' formdata '{ default as Dispatcher }' dispatcher > "$index"
+  mkdir -p "$target/node_modules/@types" &&
+    cp -RL usr/share/nodejs/undici-types "$target/node_modules" &&
+    cp -RL usr/share/nodejs/@types/node "$target/node_modules/@types"
+)
+
 need_client_linters() {
   need mypy --no-install-recommends mypy
   need flake8 --no-install-recommends flake8
   need tsc --no-install-recommends node-typescript
+  need_node_types
 }
 
 # need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.

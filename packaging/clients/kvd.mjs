@@ -58,8 +58,12 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * @typedef {import("./kvd.mjs").Abortable} Abortable
  * @typedef {import("./kvd.mjs").PutOptions} PutOptions
  * @typedef {import("./kvd.mjs").LeaseOptions} LeaseOptions
+ * @typedef {import("node:net").LookupFunction} LookupFunction
  * @typedef {Record<string, string | number | Uint8Array | null>} Query
  * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Response
+ * @typedef {(host: string, options: dns.LookupOptions,
+ *   answer: (failure: Error | null, found?: string | dns.LookupAddress[], family?: number) => void) => void} Lookup
+ *   The LookupFunction in Node 18's types lacks the option `all`, which Node 20 passes.
  * @typedef {Response & {documents: any[]}} Reply A response that is known to be kvd's.
  * @typedef {{timeoutMs?: number, signal?: AbortSignal}} Timing
  * @typedef {Timing & RequestFields} RequestOptions
@@ -686,7 +690,7 @@ class Name {
 
   /**
    * Returns the option `lookup` of a request. It answers with the last known addresses after `patienceMs`.
-   * @param {number} patienceMs @returns {http.Lookup}
+   * @param {number} patienceMs @returns {Lookup}
    */
   lookupWithin(patienceMs) {
     return async (_, { all }, answer) => {
@@ -711,17 +715,19 @@ class Endpoint {
     this.#url = url.replace(/\/$/, "");
     this.#isSecure = url.startsWith("https");
     const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS, timeout: IDLE_MS };
-    this.#agent = this.#isSecure ? new https.Agent({ ...pooling, ca }) : new http.Agent(pooling);
+    // Node takes any Uint8Array, but its types name only Buffer.
+    const trust = { ca: /** @type {string | Buffer | undefined} */ (ca) };
+    this.#agent = this.#isSecure ? new https.Agent({ ...pooling, ...trust }) : new http.Agent(pooling);
     this.name = new Name(new URL(url).hostname.replace(/^\[|]$/g, ""));
   }
 
   closeIdle() {
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket.destroy();
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
   /**
    * Each step has the whole limit, so that a slow one does not fail the next.
-   * @param {string} method @param {string} target @param {object} headers @param {Uint8Array} body
+   * @param {string} method @param {string} target @param {http.OutgoingHttpHeaders} headers @param {Uint8Array} body
    * @param {{limitMs: number, waitMs: number, signal?: AbortSignal, isDetached?: boolean,
    *   onLate?: (response: Response) => Promise<unknown>}} limits
    * @returns {Promise<Response>}
@@ -729,7 +735,7 @@ class Endpoint {
   async attempt(method, target, headers, body, { limitMs, waitMs, signal, isDetached, onLate }) {
     signal?.throwIfAborted();
     const lookup = this.name.lookupWithin(Math.min(HEAD_START_MS, limitMs / 4));
-    const options = { method, headers, agent: this.#agent, lookup };
+    const options = { method, headers, agent: this.#agent, lookup: /** @type {LookupFunction} */ (lookup) };
     const request = (this.#isSecure ? https : http).request(this.#url + target, options);
     const watchdog = new Watchdog(request, this.#isSecure, limitMs, waitMs);
     if (isDetached) request.on("socket", socket => socket.unref());
@@ -761,7 +767,7 @@ class Watchdog {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
-  /** @param {http.Request} request @param {boolean} isSecure @param {number} limitMs @param {number} waitMs */
+  /** @param {http.ClientRequest} request @param {boolean} isSecure @param {number} limitMs @param {number} waitMs */
   constructor(request, isSecure, limitMs, waitMs) {
     this.#request = request;
     const onOpen = () => {
@@ -791,32 +797,38 @@ class Watchdog {
   }
 }
 
-/** @param {http.Request} request @param {Uint8Array} body @returns {Promise<Response>} */
+/** @param {http.ClientRequest} request @param {Uint8Array} body @returns {Promise<Response>} */
 function responseTo(request, body) {
   return new Promise((resolve, reject) => {
-    request.on("error", reject).on("upgrade", ({ statusCode, headers }, socket) => {
+    request.on("error", reject).on("upgrade", (response, socket) => {
       socket.destroy();
-      resolve({ status: statusCode, headers, body: new Uint8Array() });
+      resolve(responseOf(response, []));
     }).on("response", response => {
       /** @type {Uint8Array[]} */
       const parts = [];
-      response.on("error", reject).on("data", part => parts.push(part)).on("end", () => resolve({
-        status: response.statusCode, headers: response.headers, body: new Uint8Array(Buffer.concat(parts)),
-      }));
+      response.on("error", reject).on("data", part => parts.push(part));
+      response.on("end", () => resolve(responseOf(response, parts)));
     }).end(body);
   });
+}
+
+/** @param {http.IncomingMessage} message @param {Uint8Array[]} parts @returns {Response} */
+function responseOf(message, parts) {
+  // Only Set-Cookie is an array, and the client does not read it.
+  const headers = /** @type {Response["headers"]} */ (message.headers);
+  return { status: message.statusCode ?? 0, headers, body: new Uint8Array(Buffer.concat(parts)) };
 }
 
 /**
  * Lets an aborted request go on until its answer is undone. The caller waits a little, because its program may end
  * next.
- * @param {http.Request} request @param {boolean} isWaiting @param {Promise<unknown>} undone
+ * @param {http.ClientRequest} request @param {boolean} isWaiting @param {Promise<unknown>} undone
  */
 async function abandon(request, isWaiting, undone) {
   if (!request.destroyed) {
     // This ends the node's wait, and the node still answers. A proxy may drop that answer, though.
-    if (isWaiting) request.socket.end();
-    request.socket.unref();
+    if (isWaiting) request.socket?.end();
+    request.socket?.unref();
   }
   const done = new AbortController();
   undone.catch(() => {}).then(() => done.abort());
@@ -825,7 +837,7 @@ async function abandon(request, isWaiting, undone) {
 
 /**
  * Lets the process end before the timer.
- * @param {any} timer @returns {ReturnType<typeof setTimeout>}
+ * @param {NodeJS.Timeout} timer
  */
 function detached(timer) {
   timer.unref?.();

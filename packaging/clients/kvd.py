@@ -29,11 +29,11 @@ import uuid
 import warnings
 from collections.abc import (AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping,
                              Sequence)
-from typing import Any, Literal, NamedTuple, TypeVar, Union
+from typing import Any, Literal, NamedTuple, TypedDict, TypeVar, Union
 
 __version__ = "0.5.0"
-__all__ = ["AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Client", "KvdError", "Lease", "Lock",
-           "Record", "Registration"]
+__all__ = ["Add", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Check", "Client", "Delete",
+           "KvdError", "Lease", "Lock", "Operation", "Put", "Record", "Registration"]
 
 # After these statuses, another node or a later attempt may succeed. 0 stands for no response.
 _TRANSIENT = {0, 429, 502, 503, 504}
@@ -118,6 +118,60 @@ class Record(_RecordFields):
         return {"op": "check", "key": self.key, "if_version": self.revision}
 
 
+# Python 3.9 has no NotRequired, so the optional fields of an operation need a class of their own.
+class _CommonOptions(TypedDict, total=False):
+    if_absent: bool
+    if_present: bool
+    if_version: str
+    print_old: bool
+
+
+class _PutOptions(_CommonOptions, total=False):
+    ttl: Union[float, str]
+    lease: str
+
+
+class _AddOptions(_CommonOptions, total=False):
+    value: int
+    min: int
+    max: int
+    ttl: Union[float, str]
+
+
+class Put(_PutOptions):
+    """Stores a value in a batch. It may have a `lease`, or a `ttl` in seconds or as a text such as "5m"."""
+
+    op: Literal["put"]
+    key: str
+    value: Union[str, bytes]
+
+
+class Add(_AddOptions):
+    """Adds `value`, 1 by default, to a counter. The batch fails if the sum would be below `min` or above `max`."""
+
+    op: Literal["add"]
+    key: str
+
+
+class Delete(_CommonOptions):
+    """Deletes a key in a batch."""
+
+    op: Literal["delete"]
+    key: str
+
+
+class Check(_CommonOptions):
+    """Fails its batch unless its condition holds. It needs one of `if_absent`, `if_present` and `if_version`."""
+
+    op: Literal["check"]
+    key: str
+
+
+# `batch` takes any mapping, and `check` is a dict, because type checkers keep dicts and TypedDicts apart. Narrower
+# types would break programs that build their operations as plain dicts.
+Operation = Union[Put, Add, Delete, Check]
+
+
 class AsyncClient:
     """Writes are strong and apply at most once. Reads use a quorum. A cancelled write may still take effect.
 
@@ -177,6 +231,7 @@ class AsyncClient:
         """Applies operations such as {"op": "put", "key": "{tag}k", "value": "v"} atomically.
 
         Returns False, and changes nothing, if a condition or a bound fails.
+        A type checker checks the fields of a `Put`, `Add`, `Delete` or `Check`, and of a `list[Operation]`.
         """
         checked = [_operation(operation) for operation in operations]
         with _unless_condition_fails():
@@ -284,7 +339,7 @@ class Client:
         return _run(self._inner.add(key, by, min=min, max=max, ttl=ttl))
 
     def batch(self, operations: Sequence[Mapping[str, object]]) -> bool:
-        """Applies operations atomically. Returns False, and changes nothing, if a condition or a bound fails."""
+        """Applies each `Operation`, or none. Returns False if a condition or a bound fails."""
         return _run(self._inner.batch(operations))
 
     def scan(self, prefix: str) -> Iterator[Record]:
