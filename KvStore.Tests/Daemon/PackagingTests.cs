@@ -57,7 +57,7 @@ public sealed partial class PackagingTests
             var package = Run("packaging/build-deb.sh", KvdBinary.Path, output).Trim();
             Path.GetFileName(package).ShouldMatch(@"^kvd_\d+\.\d+\.\d+_(amd64|arm64)\.deb$");
             Run("packaging/check-deb.sh", package).ShouldContain("contents are right");
-            (string, string)[] examples = [("configure-a-service.md", "shop.service"), ("reload-configuration.md", "/usr/local/bin/upstreams")];
+            (string, string)[] examples = [("configure-a-service.md", "shop.service"), ("register-services.md", "/usr/local/bin/upstreams")];
             foreach (var (page, name) in examples)
             {
                 Run("/bin/sh", "-c", $"dpkg-deb --fsys-tarfile {package} | tar -xO ./usr/share/doc/kvd/examples/{Path.GetFileName(name)}")

@@ -160,7 +160,7 @@ internal sealed class SystemdTests
     {
         Install("web", Web, host => new HowTo("register-services.md")["web.service"].Replace("10.0.0.7", host.Address));
         SaveToken("web", "--prefix web/");
-        var (balancer, page) = (Hosts[0], new HowTo("reload-configuration.md"));
+        var (balancer, page) = (Hosts[0], new HowTo("register-services.md"));
         balancer.Install($"{Units}/upstreams.service", page["upstreams.service"]);
         balancer.Install("/usr/local/bin/upstreams", page["/usr/local/bin/upstreams"], "755");
         balancer.Run("systemctl start nginx upstreams");
