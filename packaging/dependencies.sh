@@ -124,6 +124,7 @@ need_slow_test_tools() {
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
   need_or_skip need_current_rclone
+  need_or_skip need_node_types
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget ssh-keygen:openssh-client; do

@@ -20,6 +20,7 @@ internal sealed class ClientPackageTests
 
     private static readonly string s_version = typeof(KvClient).Assembly.GetName().Version!.ToString(3);
     private static readonly string s_here = $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients";
+    private static readonly string s_types = $"{SourceFiles.Root}/out/tools/node-types/node_modules/@types";
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private readonly HowTo _guide = new("use-python-and-node.md");
@@ -38,6 +39,7 @@ internal sealed class ClientPackageTests
         foreach (var tool in (string[])["npm", "tsc", "mypy", "git"])
             if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
         if (!Directory.Exists("/usr/lib/python3/dist-packages/uvicorn")) Assert.Ignore("'./build.sh test --slow' installs the modules of Python");
+        if (!Directory.Exists(s_types)) Assert.Ignore("'./build.sh test --slow' unpacks @types/node");
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         foreach (var file in (string[])["example.py", "example.mjs", "service.py", "service.mts"])
         {
@@ -54,9 +56,9 @@ internal sealed class ClientPackageTests
             {{Pip}} --target wheel ./kvd_client-{{s_version}}-py3-none-any.whl
             echo '{}' > package.json
             npm install --offline --no-audit --silent --cache npm-cache ./kvd-client-{{s_version}}.tgz
-            cp '{{s_here}}'/{mistyped.mts,service.d.ts} .
-            mv service.d.ts node.d.ts
-            {{Tsc}} node.d.ts service.mts mistyped.mts
+            cp '{{s_here}}'/{mistyped.mts,operations.py} .
+            ln -s '{{s_types}}' node_modules/@types
+            {{Tsc}} service.mts mistyped.mts
             git init --quiet repository; mkdir repository/packaging; cp -r '{{SourceFiles.Root}}/packaging/clients' repository/packaging
             git -C repository add .; git -C repository -c user.name=test -c user.email=test@example.com commit --quiet -m clients
             {{Pip}} --target git "git+file://$PWD/repository#subdirectory=packaging/clients"
@@ -100,10 +102,22 @@ internal sealed class ClientPackageTests
             node -p 'require("./node_modules/kvd-client/package.json").version'
             """).ShouldBe($"{s_version}\n{s_version}\n{s_version}\n");
         File.WriteAllText($"{_directory}/typed.py", "import kvd\nreveal_type(kvd.Client([]).lock('k').lost)\nkvd.Client([]).put('k', 5)\n");
-        var errors = Run($"! PYTHONPATH=wheel mypy --strict --cache-dir /dev/null typed.py");
+        var errors = Run($"! PYTHONPATH=wheel mypy --strict --cache-dir /dev/null typed.py operations.py");
         errors.ShouldContain("threading.Event");
         errors.ShouldContain("Found 1 error");
     }
+
+    [Test]
+    public void Typed_operations_and_their_example_in_the_reference_run() => Run($$"""
+        PYTHONPATH='wheel:{{s_here}}' {{Python}} -B - <<'END'
+        import examples, kvd, operations
+        kv = kvd.Client(["https://localhost:{{_cluster.ApiPorts[0]}}"], open("shop.token").read(), "ca.pem")
+        operations.apply_typed(kv)
+        withdraw = examples.examples_of("reference/clients.md", kv).withdraw
+        kv.put("shop/{bank}/ada", "10")
+        print(*(withdraw(kv.get("shop/{bank}/ada"), 7) for _ in range(2)))
+        END
+        """).ShouldBe("True False\n");
 
     /// <summary>Without the flag, a later Node would load the ES module. Jest never does.</summary>
     [Test]
@@ -117,7 +131,7 @@ internal sealed class ClientPackageTests
             kv.lock("shop/common", () => console.log(...Object.keys(kvd).sort()));
             """);
         Run("""
-            tsc --strict --module node16 --target es2022 node.d.ts common.cts
+            tsc --strict --module node16 --target es2022 common.cts
             node $(node -p 'process.features.require_module ? "--no-experimental-require-module" : ""') common.cjs
             """).ShouldBe("Client KvdError KvdRecord version\n");
     }
