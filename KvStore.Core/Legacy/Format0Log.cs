@@ -9,7 +9,7 @@ namespace KvStore.Core.Legacy;
 /// <param name="IsOwnFastWrite">This node proposed it as a fast write, and may have acknowledged it alone.</param>
 internal readonly record struct Format0LogEntry(Term Term, WalAddress Address, int PayloadBytes, bool IsOwnFastWrite);
 
-/// <summary>The Raft log of one replica, rebuilt from the write-ahead log by the rules of that release's recovery.</summary>
+/// <summary>The Raft log of one replica, read from the write-ahead log by the rules of that release's recovery.</summary>
 /// <param name="appliedEverywhere">All replicas have the entries up to this one in their tables. Only the last of these is kept.</param>
 internal sealed class Format0Log(LogIndex appliedEverywhere)
 {

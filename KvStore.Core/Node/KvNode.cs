@@ -306,7 +306,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     /// <summary>
     /// Whether this node and its live peers are a quorum of most partitions. A preferred zone, or the nodes that remain
-    /// after repairs, may be that without a majority of the members.
+    /// after rebuilds, may be that without a majority of the members.
     /// </summary>
     internal bool ReachesMostQuorums => Topology.Wanted.HasMostQuorums(IsAlive);
 

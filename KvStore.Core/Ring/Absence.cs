@@ -1,8 +1,8 @@
 namespace KvStore.Core.Ring;
 
-/// <summary>Whether a repair has taken a member's replicas, and how often that has happened lately.</summary>
+/// <summary>Whether a rebuild has taken a member's replicas, and how often that has happened lately.</summary>
 /// <param name="SinceMs">When the member became absent, or returned, in the cluster's time. 0 = it was never absent.</param>
-/// <param name="Flaps">How often in a row it was repaired within a day of its return.</param>
+/// <param name="Flaps">How often in a row it was rebuilt within a day of its return.</param>
 internal readonly record struct Absence(bool IsAbsent, ulong SinceMs, byte Flaps)
 {
     private const ulong FlapWindowMs = 24 * 3_600_000;

@@ -6,20 +6,20 @@ using static KvStore.Core.Ring.Transition;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// A repair gives the replicas of a dead member to the others. The member is then absent: it stays in the topology, and a
+/// A rebuild gives the replicas of a dead member to the others. The member is then absent: it stays in the topology, and a
 /// return gives it its share back. These are pure functions.
 /// </summary>
 internal static class AbsenceChange
 {
     /// <param name="names">Empty for an operator's request, which concerns all members that are down.</param>
-    public static ChangeResult Repair(Topology topology, IReadOnlyList<string> names, ClusterView view)
+    public static ChangeResult Rebuild(Topology topology, IReadOnlyList<string> names, ClusterView view)
     {
-        RequireLevel(topology, FeatureLevel.Sites, "repairs that keep the member");
+        RequireLevel(topology, FeatureLevel.Sites, "rebuilds that keep the member");
         var dead = Chosen(topology, names).Where(member => member.TakesReplicas && !view.IsUp(member.Id)).ToList();
         if (dead.Count == 0)
         {
             var open = topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Retire });
-            const string advice = "No node with replicas is down. To repair one that runs but is unhealthy, stop kvd there first.";
+            const string advice = "No node with replicas is down. To rebuild one that runs but is unhealthy, stop kvd there first.";
             return new ChangeResult(topology, open) { Warning = open is null ? advice : null };
         }
 

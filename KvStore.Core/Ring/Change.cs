@@ -24,7 +24,7 @@ public static class Change
         ChangeRequest.Replace replace => Replace(topology, replace, view),
         ChangeRequest.Rebalance rebalance => LayoutChange.Rebalance(topology, rebalance, view),
         ChangeRequest.Rearrange rearrange => LayoutChange.Rearrange(topology, rearrange, view),
-        ChangeRequest.Repair repair => AbsenceChange.Repair(topology, repair.Nodes, view),
+        ChangeRequest.Rebuild rebuild => AbsenceChange.Rebuild(topology, rebuild.Nodes, view),
         ChangeRequest.Return back => AbsenceChange.Return(topology, back.Nodes, view),
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),

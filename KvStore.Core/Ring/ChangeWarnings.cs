@@ -32,8 +32,8 @@ internal static class ChangeWarnings
     private static string DeadReceivers(List<string> names, int replicas, Topology topology)
     {
         var (verb, them) = names.Count == 1 ? ("is", "it") : ("are", "them");
-        var canRepair = topology.Members.Count(member => member.TakesReplicas) - names.Count >= Topology.MinMembers;
-        var remedy = canRepair ? $" To go on without {them}: {DeadNodePolicy.CommandFor(topology, names)}." : "";
+        var canRebuild = topology.Members.Count(member => member.TakesReplicas) - names.Count >= Topology.MinMembers;
+        var remedy = canRebuild ? $" To go on without {them}: {DeadNodePolicy.CommandFor(topology, names)}." : "";
         return $"{Spoken.And(names)} {verb} down, and would receive {replicas} of the replicas. Those moves wait for {them}.{remedy}";
     }
 }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// Decides when the cluster repairs the replicas of members that stay down, when those get their shares back, and when they
+/// Decides when the cluster rebuilds the replicas of members that stay down, when those get their shares back, and when they
 /// are removed. These are pure functions.
 /// </summary>
 public static class DeadNodePolicy
@@ -37,10 +37,10 @@ public static class DeadNodePolicy
         if (Returning(topology, view, timeoutMs) is { Count: > 0 } returning) return new ChangeRequest.Return(returning);
         if (timeoutMs == 0) return null;
         var dead = Dead(topology, away);
-        var due = dead.Where(member => WaitForRepairMs(topology, member, view, away, timeoutMs) == 0)
-            .Where(member => !RepairEndsZone(topology, member)).Select(member => member.Name).ToList();
+        var due = dead.Where(member => WaitForRebuildMs(topology, member, view, away, timeoutMs) == 0)
+            .Where(member => !RebuildEndsZone(topology, member)).Select(member => member.Name).ToList();
         if (due.Count > 0 && HasReceivers(topology, view) && SuspectedSplit(topology, dead) is null)
-            return KeepsMembers(topology) ? new ChangeRequest.Repair(due) : new ChangeRequest.Retire(due[0]);
+            return KeepsMembers(topology) ? new ChangeRequest.Rebuild(due) : new ChangeRequest.Retire(due[0]);
 
         // The cluster keeps tombstones no longer, so it cannot wait for the member's fast writes either.
         var observedMs = Math.Max(timeoutMs, Math.Min(view.TombstoneMs, ObservedBeforeRemovalMs));
@@ -51,7 +51,7 @@ public static class DeadNodePolicy
     }
 
     /// <summary>Says what happens next to each member that is down or absent.</summary>
-    internal static IEnumerable<RepairNote> Notes(Topology topology, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
+    internal static IEnumerable<RebuildNote> Notes(Topology topology, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
     {
         var dead = Dead(topology, away);
         if (HasReceivers(topology, view))
@@ -61,19 +61,19 @@ public static class DeadNodePolicy
             var obstacle = timeoutMs == 0 ? "dead_node_timeout is 0" : topology.IsPaused ? "moves are paused" : SuspectedSplit(topology, dead);
             foreach (var member in dead)
             {
-                var when = After(WaitForRepairMs(topology, member, view, away, timeoutMs));
+                var when = After(WaitForRebuildMs(topology, member, view, away, timeoutMs));
                 var next = KeepsMembers(topology) ? $"Other nodes take its replicas {when}" : $"Other nodes take its replicas {when}, and it is removed";
-                var reason = obstacle ?? (RepairEndsZone(topology, member) ? "it would remove the last node of a zone" : null);
-                yield return new RepairNote(member.Id.Value, reason is null
+                var reason = obstacle ?? (RebuildEndsZone(topology, member) ? "it would remove the last node of a zone" : null);
+                yield return new RebuildNote(member.Id.Value, reason is null
                     ? $"{next}. To begin at once: {command}."
-                    : $"No automatic repair begins, because {reason}. To move the replicas to the nodes that are up: {manual}.");
+                    : $"No automatic rebuild begins, because {reason}. To move the replicas to the nodes that are up: {manual}.");
             }
         }
 
         foreach (var member in Absent(topology))
         {
             var waitMs = WaitForReturnMs(topology, member, view, timeoutMs);
-            yield return new RepairNote(member.Id.Value,
+            yield return new RebuildNote(member.Id.Value,
                 topology.IsPaused ? "It takes its share back after 'sudo kvctl op resume'."
                 : view.HealthyMs.GetValueOrDefault(member.Id) == 0 ? $"It takes its share back when it has been healthy for {Duration((ulong)waitMs)}."
                 : $"It takes its share back {After((ulong)Math.Max(0, waitMs))}. To begin at once: 'sudo kvctl cluster rebalance'.");
@@ -82,9 +82,9 @@ public static class DeadNodePolicy
 
     /// <summary>The commands that move the replicas of dead members to the live ones.</summary>
     internal static string CommandFor(Topology topology, IEnumerable<string> dead) =>
-        KeepsMembers(topology) ? "'sudo kvctl cluster repair'" : Spoken.And(dead.Select(Remedy.Leave));
+        KeepsMembers(topology) ? "'sudo kvctl cluster rebuild'" : Spoken.And(dead.Select(Remedy.Leave));
 
-    /// <summary>Whether the topology can record an absence. Otherwise a repair removes the member.</summary>
+    /// <summary>Whether the topology can record an absence. Otherwise a rebuild removes the member.</summary>
     internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.Sites;
 
     /// <summary>Whether too few nodes are up, a network partition is suspected, or the topology has no quorum.</summary>
@@ -95,7 +95,7 @@ public static class DeadNodePolicy
             || topology.ReplicasOf(new PartitionId(0)).ToArray().Count(down.Contains) > 1;
     }
 
-    private static bool RepairEndsZone(Topology topology, ClusterMember member) =>
+    private static bool RebuildEndsZone(Topology topology, ClusterMember member) =>
         !KeepsMembers(topology) && HasLastCopiesOfZone(topology, member);
 
     /// <summary>
@@ -128,8 +128,8 @@ public static class DeadNodePolicy
         return dead.Count > Math.Max(1, topology.Members.Length / OneAwayIn) ? $"{dead.Count} nodes are down at once, which may be a network partition" : null;
     }
 
-    /// <summary>An operator who cancels the repair has as much time again.</summary>
-    private static ulong WaitForRepairMs(
+    /// <summary>An operator who cancels the rebuild has as much time again.</summary>
+    private static ulong WaitForRebuildMs(
         Topology topology, ClusterMember member, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
     {
         // An end that lies in the future is from before the clocks were set back.

@@ -28,7 +28,7 @@ public sealed class Topology
 
     public const int MaxMembers = Limits.MaxNodes;
 
-    /// <summary>How many completed operations the topology remembers, and as many repairs and returns besides.</summary>
+    /// <summary>How many completed operations the topology remembers, and as many rebuilds and returns besides.</summary>
     public const int MaxEndedOperations = 32;
 
     /// <summary>The version that `cluster init` makes. Only this version defines the initial replicas.</summary>
@@ -268,7 +268,7 @@ public sealed class Topology
     public string NameOf(NodeId node) =>
         Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {FormerNameOf(node.Value)}" : $"new node {node.Value}");
 
-    /// <summary>Whether a member is absent and its repair has ended, so that it votes nowhere.</summary>
+    /// <summary>Whether a member is absent and its rebuild has ended, so that it votes nowhere.</summary>
     internal bool IsReleased(NodeId node) => Find(node) is { Absence.IsAbsent: true }
         && !Operations.Any(operation => operation.IsOpen && operation.IsAbout(node.Value));
 

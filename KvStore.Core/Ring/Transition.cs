@@ -41,7 +41,7 @@ internal static class Transition
     }
 
     /// <summary>
-    /// Makes the next version. Repairs and returns are remembered apart from the other operations, so that a node that
+    /// Makes the next version. Rebuilds and returns are remembered apart from the other operations, so that a node that
     /// flaps does not erase the record of whom an operator has removed.
     /// </summary>
     public static Topology Next(

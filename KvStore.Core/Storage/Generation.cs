@@ -1,7 +1,7 @@
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// One version of a partition's data on this node. Every creation, drop, snapshot install and rebuild takes a new number, which this data directory has
+/// One version of a partition's data on this node. Every creation, drop, snapshot install and repair takes a new number, which this data directory has
 /// never used before. Records of earlier generations are dead, wherever they are stored.
 /// </summary>
 public readonly record struct Generation(uint Value) : IComparable<Generation>

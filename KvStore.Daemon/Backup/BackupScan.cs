@@ -110,7 +110,7 @@ internal sealed class BackupScan(string directory)
         return broken is null ? state : state.With($"the newest restore points cannot be used: {broken}", SaveNow);
     }
 
-    /// <summary>A slice with a bad file is verified again, because the operator may repair it.</summary>
+    /// <summary>A slice with a bad file is verified again, because the operator may replace it.</summary>
     private void VerifySlice(SnapshotChain chain, long nowMs)
     {
         if (Math.Abs(nowMs - _turnMs) < TurnMs) return;

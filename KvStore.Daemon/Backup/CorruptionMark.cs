@@ -2,7 +2,7 @@ namespace KvStore.Daemon.Backup;
 
 /// <summary>
 /// The empty file `NAME.corrupt` beside a file of a chain that has failed a verification. Readers that otherwise trust
-/// the end of a file verify all of a marked one. So a mark that outlasts the repair costs only time.
+/// the end of a file verify all of a marked one. So a mark that outlasts the corruption costs only time.
 /// </summary>
 internal static class CorruptionMark
 {

@@ -82,7 +82,7 @@ internal sealed class CommandTree
     private static ToolCommand Cluster() => new("cluster", "bootstrap, resize and inspect the cluster", "kvctl cluster status")
     {
         new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
-        new ClusterRebalanceCommand(), new ClusterRepairCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(),
+        new ClusterRebalanceCommand(), new ClusterRebuildCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(),
         new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
         new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(), new ClusterNewSecretCommand(),
         new ClusterSecretCommand(),

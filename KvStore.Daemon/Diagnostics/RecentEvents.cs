@@ -12,7 +12,7 @@ internal sealed class RecentEvents
 {
     public const int Capacity = 50;
 
-    /// <summary>A failover or a rebuild takes several seconds. What follows its first part within this time belongs to the same event.</summary>
+    /// <summary>A failover or a repair takes several seconds. What follows its first part within this time belongs to the same event.</summary>
     private const long SeriesMs = 15_000;
 
     private readonly Lock _gate = new();
@@ -35,14 +35,14 @@ internal sealed class RecentEvents
         }
     }
 
-    /// <summary>The members do not exchange this count, so the page shows only the rebuilds of the node that serves it.</summary>
+    /// <summary>The members do not exchange this count, so the page shows only the copies of the node that serves it.</summary>
     /// <param name="installedSnapshots">The Raft snapshots that this node has installed since its store was opened.</param>
-    public void NoteRebuilds(string node, long installedSnapshots, long nowMs)
+    public void NoteCopies(string node, long installedSnapshots, long nowMs)
     {
         lock (_gate)
         {
-            var rebuilt = installedSnapshots - _installedSnapshots;
-            if (rebuilt > 0) Extend(ClusterEventKind.Repair, node, rebuilt, nowMs, count => $"rebuilt {Counted(count, "replica")} from a peer");
+            var copied = installedSnapshots - _installedSnapshots;
+            if (copied > 0) Extend(ClusterEventKind.Repair, node, copied, nowMs, count => $"copied {Counted(count, "replica")} from a peer");
             _installedSnapshots = installedSnapshots;
         }
     }

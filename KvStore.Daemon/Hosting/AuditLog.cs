@@ -47,7 +47,7 @@ internal static class AuditLog
         ChangeRequest.Leave leave => $"remove {Text(leave.Node)}",
         ChangeRequest.Rebalance => "rebalance the replicas",
         ChangeRequest.Rearrange => "change the zones or teams, and rebalance the replicas",
-        ChangeRequest.Repair => "repair the replicas of the nodes that are down",
+        ChangeRequest.Rebuild => "rebuild the replicas of the nodes that are down",
         ChangeRequest.Cancel cancel => $"cancel operation {cancel.Operation}",
         ChangeRequest.Pause => "pause the moves of replicas",
         ChangeRequest.Resume => "resume the moves of replicas",

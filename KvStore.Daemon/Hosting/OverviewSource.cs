@@ -50,6 +50,6 @@ internal sealed class OverviewSource : IDisposable
         // A node that has just started has not heard its peers yet, and would report them as down.
         if (node is not { HasCaughtUp: true, Health: { } health }) return;
         _events.Note(health, nowMs);
-        _events.NoteRebuilds(_config.NodeName, Volatile.Read(ref node.Counters.SnapshotsInstalled), nowMs);
+        _events.NoteCopies(_config.NodeName, Volatile.Read(ref node.Counters.SnapshotsInstalled), nowMs);
     }
 }

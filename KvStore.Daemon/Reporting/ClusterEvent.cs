@@ -11,7 +11,7 @@ internal enum ClusterEventKind
     /// <summary>An operation, such as a join, has begun or ended.</summary>
     Operation,
 
-    /// <summary>Replicas were found corrupt, or were rebuilt.</summary>
+    /// <summary>Replicas were found corrupt, or were copied from a peer.</summary>
     Repair,
 }
 

@@ -17,7 +17,7 @@ internal static class LayoutFields
         .Add("team", Shape.Integer.OrNull(), member => member.Team == 0 ? null : member.Team,
             "the members of a team replicate with each other; null if it has none")
         .Add("absent", Shape.Flag, member => member.IsAbsent,
-            "whether a repair has given its replicas to other nodes, until it is healthy again");
+            "whether a rebuild has given its replicas to other nodes, until it is healthy again");
 
     public static bool HasTeams(TopologyReply topology) => topology.Members.Any(member => member.Team != 0);
 

@@ -3,7 +3,7 @@ using KvStore.Protocol.Health;
 namespace KvStore.Daemon.Reporting;
 
 /// <summary>
-/// The paragraphs of a status about its members. Those that are down together, or wait for the same repair, share one.
+/// The paragraphs of a status about its members. Those that are down together, or wait for the same rebuild, share one.
 /// </summary>
 internal static class MemberRemarks
 {
@@ -14,8 +14,8 @@ internal static class MemberRemarks
         {
             var first = group.First;
             var advice = group.Members.Count > 1 ? first.SharedAdvice : first.Findings[0].Advice;
-            if (!advice.Contains(first.RepairNote, StringComparison.Ordinal) && shown.Add(first.RepairNote))
-                advice = $"{advice} {first.RepairNote}".TrimStart();
+            if (!advice.Contains(first.RebuildNote, StringComparison.Ordinal) && shown.Add(first.RebuildNote))
+                advice = $"{advice} {first.RebuildNote}".TrimStart();
             if (group.Members.Count > 1 && advice.Length > 0)
                 advice = $"For each node: {char.ToLowerInvariant(advice[0])}{advice[1..]}";
             var details = Details(group);
@@ -30,7 +30,7 @@ internal static class MemberRemarks
     }
 
     private static object? KeyOf(MemberHealth member) =>
-        member.RepairNote.Length > 0 ? (member.Findings[0].What, member.SharedAdvice, member.RepairNote) : null;
+        member.RebuildNote.Length > 0 ? (member.Findings[0].What, member.SharedAdvice, member.RebuildNote) : null;
 
     /// <summary>A name keeps its case at the start of a sentence.</summary>
     private static string Headline(MemberGroup group) =>

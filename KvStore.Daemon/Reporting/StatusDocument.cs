@@ -53,7 +53,7 @@ internal static class StatusDocument
         .Include(LayoutFields.OfMember, node => node.Health.Member)
         .Add("state", State, node => node.Health.State, "the node's most severe state")
         .Add("findings", s_finding.List, node => node.Health.Findings, "all findings for the node, most severe first")
-        .Add("repair_note", Shape.OptionalText, node => node.Health.RepairNote,
+        .Add("repair_note", Shape.OptionalText, node => node.Health.RebuildNote,
             "human-readable: when its replicas move or return, or why not")
         .Add("reachable", Shape.Flag, node => node.Health.Status is not null, "whether it responded")
         .Add("failure", Shape.Text.OrNull(), node => node.Health.Status is null ? node.Health.Failure : null,

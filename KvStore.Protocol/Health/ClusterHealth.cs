@@ -55,7 +55,7 @@ public sealed class ClusterHealth
         var down = takers.Count(answer =>
             MemberHealth.IsHeard(answer.Member, ViewsOf(answer.Member.Node, answers)) == false);
         var mayLeave = takers.Count > Limits.Replicas && down <= 1;
-        var notes = answers.FirstOrDefault(answer => answer.Member.Node == leaders[0])?.Status?.RepairNotes ?? [];
+        var notes = answers.FirstOrDefault(answer => answer.Member.Node == leaders[0])?.Status?.RebuildNotes ?? [];
         Members = [.. answers.Select(answer => new MemberHealth(
             answer, ViewsOf(answer.Member.Node, answers), CutPeers(answer.Member.Node, answers),
             new Standing(
@@ -276,7 +276,7 @@ public sealed class ClusterHealth
 
     private bool IsGone(ushort node, IReadOnlySet<ushort> gone) => gone.Contains(node) || !_members.Contains(node);
 
-    /// <summary>While the repair is open, a primary may not have reported that the member still votes.</summary>
+    /// <summary>While the rebuild is open, a primary may not have reported that the member still votes.</summary>
     private bool IsReleased(TopologyMember member) => member.IsAbsent
         && !Topology.Operations.Any(op => op is { IsOpen: true, Kind: OperationKind.Retire } && op.Node == member.Node)
         && !Moves.Values.Any(move => move.Voters.Contains(member.Node) || move.VotersOutgoing.Contains(member.Node));

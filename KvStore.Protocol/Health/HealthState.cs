@@ -29,7 +29,7 @@ public enum HealthState
     /// <summary>The node's clock is skewed against the cluster time.</summary>
     WrongClock,
 
-    /// <summary>Corruption: some of the node's replicas are halted at corrupt records until they are rebuilt.</summary>
+    /// <summary>Corruption: some of the node's replicas are halted at corrupt records until they are repaired.</summary>
     Damaged,
 
     /// <summary>Some of the node's replicas are halted until it runs a newer release.</summary>

@@ -94,7 +94,7 @@ public sealed class MemberHealth
     internal bool IsReturnRefused => Member.IsAbsent && _standing.IsRefused;
 
     /// <summary>What happens next to its replicas, as sentences. Empty if nothing is known to happen.</summary>
-    internal string RepairNote => !_isAdviceDropped && (IsMissing || Member.IsAbsent) ? _standing.RepairNote : "";
+    internal string RebuildNote => !_isAdviceDropped && (IsMissing || Member.IsAbsent) ? _standing.RebuildNote : "";
 
     /// <summary>The advice of its worst finding for several members at once, with NODE in place of its name.</summary>
     internal string SharedAdvice =>
@@ -170,7 +170,7 @@ public sealed class MemberHealth
                 : new Finding(
                     HealthState.NotStoring, "does not persist replicated writes",
                     "Check its disk and its log. When the disk works again, the node catches up automatically. "
-                    + "If it does not, stop kvd there: only a node that is down is repaired or replaced.");
+                    + "If it does not, stop kvd there: only a node that is down is rebuilt or replaced.");
             condition &= ~(NodeCondition.DiskFull | NodeCondition.SlowDisk);
         }
 
@@ -189,7 +189,7 @@ public sealed class MemberHealth
         if (Status is { Differing.Count: > 0 and var differing })
             yield return new Finding(
                 HealthState.Up, $"leads {Count(differing, "partition")} whose replicas differ, and no majority of them agrees",
-                "No replica is rebuilt, because it is unknown which one is right. "
+                "No replica is repaired, because it is unknown which one is right. "
                 + "This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
         if (Status is { DetachedWrites: > 0 and var detached, DetachedOldestMs: >= UnmergedMs and var age })
             yield return new Finding(
@@ -288,7 +288,7 @@ public sealed class MemberHealth
         if (HasLostState(seen)) yield return s_lostState;
         if (seen.Max(view => (uint?)view.Damaged) is { } corrupt and > 0)
             yield return new Finding(
-                HealthState.Damaged, $"has corrupt replicas of {Count(corrupt, "partition")}, which are rebuilt from other nodes",
+                HealthState.Damaged, $"has corrupt replicas of {Count(corrupt, "partition")}, which are repaired from other nodes",
                 "Its log describes the corruption. If it names files, and this happens again, replace the disk.");
         if (seen.Max(view => (uint?)view.Outdated) is { } outdated and > 0)
             yield return new Finding(

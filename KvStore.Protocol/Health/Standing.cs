@@ -5,10 +5,10 @@ namespace KvStore.Protocol.Health;
 /// <summary>What the rest of the cluster does with a member's replicas.</summary>
 /// <param name="Awaited">The number of its preferred partitions that another member leads.</param>
 /// <param name="MayLeave">Whether its leave would finish: enough others can take its data, and all are up.</param>
-/// <param name="IsReleased">Whether it is absent, and its repair has finished.</param>
-/// <param name="RepairNote">See <see cref="StatusReply.RepairNotes"/>. Empty if there is none.</param>
-/// <param name="IsRefused">Whether its repair or its return is refused for a lack of space.</param>
-internal readonly record struct Standing(int Awaited, bool MayLeave, bool IsReleased, string RepairNote, bool IsRefused)
+/// <param name="IsReleased">Whether it is absent, and its rebuild has finished.</param>
+/// <param name="RebuildNote">See <see cref="StatusReply.RebuildNotes"/>. Empty if there is none.</param>
+/// <param name="IsRefused">Whether its rebuild or its return is refused for a lack of space.</param>
+internal readonly record struct Standing(int Awaited, bool MayLeave, bool IsReleased, string RebuildNote, bool IsRefused)
 {
     private const string WhenLost = "If it is lost for good:";
 
@@ -31,13 +31,13 @@ internal readonly record struct Standing(int Awaited, bool MayLeave, bool IsRele
 
         if (member.IsAbsent)
         {
-            var start = RepairNote.Length > 0 ? $"Start it. {RepairNote}" : "Start it, and it takes its share back.";
+            var start = RebuildNote.Length > 0 ? $"Start it. {RebuildNote}" : "Start it, and it takes its share back.";
             return new Finding(
                 HealthState.Down, $"is down, and other nodes {(IsReleased ? "have" : "are taking")} its replicas",
                 $"{start} {WhenLost} {Remedy.Leave(name)}, or {Remedy.Replace(name)}.");
         }
 
-        var leave = MayLeave && RepairNote.Length == 0
+        var leave = MayLeave && RebuildNote.Length == 0
             ? $" To move its replicas to the others now: {Remedy.Leave(name)}."
             : "";
         return new Finding(

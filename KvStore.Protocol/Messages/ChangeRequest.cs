@@ -14,7 +14,7 @@ namespace KvStore.Protocol.Messages;
 /// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
 /// 18 enable history: bytes16 prefix, u16 keep, u64 for, and u8 1 if it is manual
 /// 19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
-/// 21 repair: list of string name    22 return: list of string name
+/// 21 rebuild: list of string name    22 return: list of string name
 /// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
@@ -105,7 +105,7 @@ public abstract record ChangeRequest
 
     /// <summary>The replicas of dead members move to others. They stay members, and are absent.</summary>
     /// <param name="Nodes">Empty = all that are down.</param>
-    internal sealed record Repair(IReadOnlyList<string> Nodes) : ChangeRequest;
+    internal sealed record Rebuild(IReadOnlyList<string> Nodes) : ChangeRequest;
 
     /// <summary>Absent members take their shares back. The cluster sends this itself.</summary>
     internal sealed record Return(IReadOnlyList<string> Nodes) : ChangeRequest;
@@ -148,7 +148,7 @@ public abstract record ChangeRequest
             EnableHistory => 18,
             DisableHistory => 19,
             ReportJump => 20,
-            Repair => 21,
+            Rebuild => 21,
             Return => 22,
             Rearrange => 23,
             _ => 16,
@@ -176,8 +176,8 @@ public abstract record ChangeRequest
             case Rebalance rebalance:
                 writer.List(rebalance.Weights, WriteWeight);
                 break;
-            case Repair repair:
-                writer.List(repair.Nodes, WriteName);
+            case Rebuild rebuild:
+                writer.List(rebuild.Nodes, WriteName);
                 break;
             case Return back:
                 writer.List(back.Nodes, WriteName);
@@ -258,7 +258,7 @@ public abstract record ChangeRequest
                 reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64(), reader.Remaining > 0 && reader.ReadBool()),
             19 => new DisableHistory(reader.ReadBytes16().ToArray()),
             20 => new ReportJump(ClockJump.Decode(ref reader)),
-            21 => new Repair(ReadNames(ref reader)),
+            21 => new Rebuild(ReadNames(ref reader)),
             22 => new Return(ReadNames(ref reader)),
             23 => ReadRearrange(ref reader),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),

@@ -11,7 +11,7 @@ public enum OperationKind : byte
     Leave = 2,
     Replace = 3,
 
-    /// <summary>Replicas are spread again. If the operation names a node, that node takes its share back after a repair.</summary>
+    /// <summary>Replicas are spread again. If the operation names a node, that node takes its share back after a rebuild.</summary>
     Rebalance = 4,
 
     /// <summary>The cluster moves the replicas of a dead member to others.</summary>

@@ -59,7 +59,7 @@ public enum NodeState : byte
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
 /// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
-/// list of <see cref="RepairNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas
+/// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -189,7 +189,7 @@ public sealed partial record StatusReply
     internal IReadOnlyList<PartitionSize> Sizes { get; init; } = [];
 
     /// <summary>What happens next to members that are down or absent. Only the primary of partition 0 decides that.</summary>
-    internal IReadOnlyList<RepairNote> RepairNotes { get; init; } = [];
+    internal IReadOnlyList<RebuildNote> RebuildNotes { get; init; } = [];
 
     /// <summary>Its setting node.zone, which may differ from <see cref="Zone"/>.</summary>
     internal string ConfiguredZone { get; init; } = "";
@@ -253,7 +253,7 @@ public sealed partial record StatusReply
         Backup.Encode(ref writer);
         writer.List(AwaitedMembers, static (ref element, name) => element.String(name));
         writer.List(Sizes, PartitionSize.Encode);
-        writer.List(RepairNotes, RepairNote.Encode);
+        writer.List(RebuildNotes, RebuildNote.Encode);
         CopyReport.Encode(ref writer, Backup.Copy);
         writer.String(ConfiguredZone);
         writer.UInt32(StaleReplicas);
@@ -313,7 +313,7 @@ public sealed partial record StatusReply
             Backup = BackupReport.Decode(ref reader),
             AwaitedMembers = reader.ReadList(static (ref element) => element.ReadString(), Limits.MaxNodes),
             Sizes = reader.ReadList(PartitionSize.Decode, Limits.MaxPartitions),
-            RepairNotes = reader.ReadList(RepairNote.Decode, Limits.MaxNodes),
+            RebuildNotes = reader.ReadList(RebuildNote.Decode, Limits.MaxNodes),
         };
         return status with
         {

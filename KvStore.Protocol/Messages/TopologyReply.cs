@@ -37,7 +37,7 @@ public sealed record TopologyMember(
     /// <summary>The members of a team replicate with each other. 0 = it has no team.</summary>
     internal byte Team { get; init; }
 
-    /// <summary>Whether a repair has given its replicas to other nodes. It takes its share back when it has been healthy.</summary>
+    /// <summary>Whether a rebuild has given its replicas to other nodes. It takes its share back when it has been healthy.</summary>
     internal bool IsAbsent { get; init; }
 
     /// <summary>Whether a placement may give it replicas.</summary>

@@ -37,7 +37,7 @@ internal sealed partial class LayoutTableTests
         return $"| {string.Join(" + ", sites)} | {survival.Pairs.Survived} of {survival.Pairs.All} | {site} | {FailuresInTurn(cluster)} | {fullest:F0} % |";
     }
 
-    /// <summary>Each node fails when the last one has been repaired. The last failure is survived, but not repaired.</summary>
+    /// <summary>Each node fails when the last one has been rebuilt. The last failure is survived, but not rebuilt.</summary>
     private static int FailuresInTurn(SettledCluster cluster) => 1 + cluster.Topology.Members.TakeWhile(member =>
     {
         cluster.Stop(member.Name);

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Cluster.Rebuilds;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

@@ -10,7 +10,7 @@ internal sealed class TwoSitesTests
 
     [Test]
     [Slow]
-    public void A_cluster_repairs_a_node_and_a_site_takes_them_back_and_recovers_from_the_loss_of_the_larger_site()
+    public void A_cluster_rebuilds_a_node_and_a_site_takes_them_back_and_recovers_from_the_loss_of_the_larger_site()
     {
         var variables = new Dictionary<string, string> { ["KVD_REPLICATION__DEAD_NODE_TIMEOUT"] = "3s", ["KVD_STORAGE__WAL_SEGMENT"] = "4MiB" };
         using var cluster = new KvdCluster(new ClusterOptions { Nodes = 5, Variables = variables, HasFailover = true });
@@ -30,9 +30,9 @@ internal sealed class TwoSitesTests
         AwaitBalance(cluster["n1"]);
 
         foreach (var node in cluster.Nodes[3..]) node.Kill();
-        AwaitStatus(cluster["n1"], "'sudo kvctl cluster repair'");
-        Eventually.Holds(() => cluster.Operate("cluster", "repair", "--plan"), plan => plan.Out.Contains("of n5", StringComparison.Ordinal));
-        cluster.Done("cluster", "repair");
+        AwaitStatus(cluster["n1"], "'sudo kvctl cluster rebuild'");
+        Eventually.Holds(() => cluster.Operate("cluster", "rebuild", "--plan"), plan => plan.Out.Contains("of n5", StringComparison.Ordinal));
+        cluster.Done("cluster", "rebuild");
         KvdProcess.Start(cluster.Nodes[3..]);
         AwaitBalance(cluster["n1"]);
 

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>Repairs, returns and the late removal of members that stay down.</summary>
+/// <summary>Rebuilds, returns and the late removal of members that stay down.</summary>
 internal sealed class AbsenceTests
 {
     private const ulong Minute = 60_000;
@@ -14,17 +14,17 @@ internal sealed class AbsenceTests
     private const ulong Timeout = SettledCluster.TimeoutMs;
 
     [Test]
-    public void Five_nodes_are_repaired_in_turn_and_take_their_shares_back()
+    public void Five_nodes_are_rebuilt_in_turn_and_take_their_shares_back()
     {
         var cluster = SettledCluster.Of("-----");
         cluster.Stop("n1");
         cluster.Pass(2 * Minute);
-        cluster.NoteOn("n1").ShouldBe("Other nodes take its replicas in 3 min. To begin at once: 'sudo kvctl cluster repair'.");
+        cluster.NoteOn("n1").ShouldBe("Other nodes take its replicas in 3 min. To begin at once: 'sudo kvctl cluster rebuild'.");
         cluster.Pass((3 * Minute) - 1);
         cluster.Absent.ShouldBe("");
         cluster.Pass(1);
-        Repair(cluster, "n2");
-        Repair(cluster, "n3");
+        Rebuild(cluster, "n2");
+        Rebuild(cluster, "n3");
         (cluster.Absent, cluster.Topology.Members.Length, cluster.ReplicasOn("n3")).ShouldBe(("n1 n2", 5, 128));
         cluster.NoteOn("n1").ShouldBe("It takes its share back when it has been healthy for 60 s.");
 
@@ -41,11 +41,11 @@ internal sealed class AbsenceTests
     public void A_zone_without_replicas_takes_them_back_within_seconds_however_often_it_fails()
     {
         var cluster = SettledCluster.Of("aaabbb");
-        cluster.Apply(new ChangeRequest.Repair([])).Warnings.ShouldHaveSingleItem().ShouldContain("stop kvd there first");
+        cluster.Apply(new ChangeRequest.Rebuild([])).Warnings.ShouldHaveSingleItem().ShouldContain("stop kvd there first");
         for (var round = 0; round < 3; round++)
         {
             cluster.Stop("n4", "n5", "n6");
-            cluster.Apply(new ChangeRequest.Repair([]));
+            cluster.Apply(new ChangeRequest.Rebuild([]));
             cluster.Absent.ShouldBe("n4 n5 n6");
             cluster.Start("n4", "n5", "n6");
             cluster.Pass(5_000);
@@ -66,7 +66,7 @@ internal sealed class AbsenceTests
 
         static void WaitsFor(SettledCluster cluster, ulong ms)
         {
-            Repair(cluster, "n2");
+            Rebuild(cluster, "n2");
             cluster.Start("n2");
             cluster.Pass(ms - 1);
             cluster.Absent.ShouldBe("n2");
@@ -79,10 +79,10 @@ internal sealed class AbsenceTests
     public void A_node_that_flaps_waits_no_longer_than_others_if_it_is_needed_as_the_third()
     {
         var cluster = SettledCluster.Of("----");
-        Repair(cluster, "n2");
+        Rebuild(cluster, "n2");
         cluster.Start("n2");
         cluster.Pass(Minute);
-        Repair(cluster, "n2");
+        Rebuild(cluster, "n2");
         cluster.Stop("n1");
         cluster.Start("n2");
         cluster.Pass(Minute);
@@ -90,33 +90,33 @@ internal sealed class AbsenceTests
     }
 
     [Test]
-    public void A_return_ends_a_repair_that_is_still_open_and_keeps_what_has_not_moved()
+    public void A_return_ends_a_rebuild_that_is_still_open_and_keeps_what_has_not_moved()
     {
         var cluster = SettledCluster.Of("-----");
         var before = cluster.Topology;
         cluster.Stop("n2");
-        var repair = cluster.Begin(new ChangeRequest.Repair([])).Operation!;
+        var rebuild = cluster.Begin(new ChangeRequest.Rebuild([])).Operation!;
         cluster.Adjust = view => view with { Unsettled = before.Partitions.ToDictionary(each => each, each => before.ReplicasOf(each).ToArray()) };
         cluster.Start("n2");
         cluster.Pass(Minute);
         cluster.Topology.Wanted.MovesFrom(before.Wanted).ShouldBe(0);
-        cluster.Topology.Operations.Single(operation => operation.Id == repair.Id).Result.ShouldBe(OperationResult.Cancelled);
+        cluster.Topology.Operations.Single(operation => operation.Id == rebuild.Id).Result.ShouldBe(OperationResult.Cancelled);
     }
 
     [TestCase("aaabbbccc", "n7 n8 n9", "a whole zone is down")]
     [TestCase("aaaaaaaaabbbbbbbbbcc", "n19 n20", "a whole zone is down")]
     [TestCase("---------", "n1 n2", "2 nodes are down at once")]
-    public void What_may_be_a_network_partition_is_repaired_only_on_request(string zones, string names, string why)
+    public void What_may_be_a_network_partition_is_rebuilt_only_on_request(string zones, string names, string why)
     {
         var cluster = SettledCluster.Of(zones);
         var dead = names.Split(' ');
         cluster.Stop(dead);
         cluster.Pass(Day);
         cluster.Absent.ShouldBe("");
-        cluster.NoteOn(dead[0]).ShouldBe($"No automatic repair begins, because {why}, which may be a network partition. "
-            + "To move the replicas to the nodes that are up: 'sudo kvctl cluster repair'.");
+        cluster.NoteOn(dead[0]).ShouldBe($"No automatic rebuild begins, because {why}, which may be a network partition. "
+            + "To move the replicas to the nodes that are up: 'sudo kvctl cluster rebuild'.");
         var held = dead.Sum(cluster.ReplicasOn);
-        cluster.Apply(new ChangeRequest.Repair([])).Replicas.ShouldBeGreaterThanOrEqualTo((uint)held);
+        cluster.Apply(new ChangeRequest.Rebuild([])).Replicas.ShouldBeGreaterThanOrEqualTo((uint)held);
         (cluster.Absent, dead.Sum(cluster.ReplicasOn)).ShouldBe((names, 0));
         cluster.Topology.Operations.Select(operation => (operation.Name, operation.Result)).ShouldBe(dead.Select(name => (name, OperationResult.Done)));
     }
@@ -126,7 +126,7 @@ internal sealed class AbsenceTests
     {
         var cluster = SettledCluster.Of("aaabbbccc");
         cluster.Stop("n7", "n8", "n9");
-        cluster.Apply(new ChangeRequest.Repair([]));
+        cluster.Apply(new ChangeRequest.Rebuild([]));
         cluster.Start("n7");
         cluster.Pass(40_000);
         cluster.Start("n8", "n9");
@@ -143,8 +143,8 @@ internal sealed class AbsenceTests
         cluster.Stop("n1", "n4", "n7");
         var warning = cluster.Begin(new ChangeRequest.Leave("n1")).Warnings.ShouldHaveSingleItem();
         warning.ShouldStartWith("n4 and n7 are down, and would receive");
-        warning.ShouldEndWith("'sudo kvctl cluster repair'.");
-        cluster.Apply(new ChangeRequest.Repair([]));
+        warning.ShouldEndWith("'sudo kvctl cluster rebuild'.");
+        cluster.Apply(new ChangeRequest.Rebuild([]));
         cluster.Topology.Operations.ShouldAllBe(operation => operation.Result == OperationResult.Done);
     }
 
@@ -152,8 +152,8 @@ internal sealed class AbsenceTests
     public void A_member_is_removed_when_its_tombstones_are_given_up_or_by_a_leave()
     {
         var cluster = SettledCluster.Of("-----");
-        Repair(cluster, "n1");
-        Repair(cluster, "n2");
+        Rebuild(cluster, "n1");
+        Rebuild(cluster, "n2");
         cluster.Stop("n3");
         cluster.Apply(new ChangeRequest.Leave("n2")).Replicas.ShouldBe(0U);
         cluster.Start("n3");
@@ -167,7 +167,7 @@ internal sealed class AbsenceTests
     public void A_jump_of_the_clocks_removes_no_absent_member()
     {
         var cluster = SettledCluster.Of("----");
-        Repair(cluster, "n1");
+        Rebuild(cluster, "n1");
         var later = cluster.View with { NowMs = cluster.NowMs + (9 * Day) };
         DeadNodePolicy.Next(cluster.Topology, later, new Dictionary<NodeId, ulong> { [new(1)] = 60 * Minute }, Timeout).ShouldBeNull();
     }
@@ -176,7 +176,7 @@ internal sealed class AbsenceTests
     public void Joins_leaves_and_cancellations_finish_while_a_node_is_absent()
     {
         var cluster = SettledCluster.Of("-----");
-        Repair(cluster, "n1");
+        Rebuild(cluster, "n1");
         cluster.Apply(new ChangeRequest.Join(SettledCluster.Node("x")));
         cluster.Apply(new ChangeRequest.Cancel(cluster.Begin(new ChangeRequest.Join(SettledCluster.Node("y"))).Operation!.Id));
         cluster.Apply(new ChangeRequest.Cancel(cluster.Begin(new ChangeRequest.Leave("n2")).Operation!.Id));
@@ -189,7 +189,7 @@ internal sealed class AbsenceTests
     }
 
     [Test]
-    public void An_automatic_repair_does_not_fill_a_disk_and_an_operator_is_warned()
+    public void An_automatic_rebuild_does_not_fill_a_disk_and_an_operator_is_warned()
     {
         var cluster = SettledCluster.Of("----");
         cluster.Adjust = view => view with { ReplicaBytes = 1 << 20, SpareBytes = new Dictionary<NodeId, long> { [new NodeId(3)] = 40 << 20 } };
@@ -199,7 +199,7 @@ internal sealed class AbsenceTests
         var received = 128 - cluster.ReplicasOn("n3");
         refusal.Message.ShouldBe(
             $"n3 would receive {received}.0 MiB, and has only 40.0 MiB of disk space to spare, but should have {2 * received}.0 MiB");
-        cluster.Apply(new ChangeRequest.Repair([])).Warnings.ShouldHaveSingleItem().ShouldStartWith(refusal.Message);
+        cluster.Apply(new ChangeRequest.Rebuild([])).Warnings.ShouldHaveSingleItem().ShouldStartWith(refusal.Message);
     }
 
     [TestCase(128, 0, true)]
@@ -227,7 +227,7 @@ internal sealed class AbsenceTests
     {
         var cluster = SettledCluster.Of(zones);
         cluster.Stop("n4", "n5");
-        cluster.Apply(new ChangeRequest.Repair([]));
+        cluster.Apply(new ChangeRequest.Rebuild([]));
         cluster.Adjust = view =>
             view with { ReplicaBytes = 1 << 20, SpareBytes = new Dictionary<NodeId, long> { [new NodeId(4)] = 0 } };
         cluster.Start("n4", "n5");
@@ -267,7 +267,7 @@ internal sealed class AbsenceTests
         cluster.Stop("n1");
         cluster.Apply(new ChangeRequest.Pause());
         cluster.Pass(Timeout);
-        cluster.NoteOn("n1").ShouldMatch("^No automatic repair begins, because moves are paused.*op resume', and then");
+        cluster.NoteOn("n1").ShouldMatch("^No automatic rebuild begins, because moves are paused.*op resume', and then");
         cluster.Apply(new ChangeRequest.Resume());
         cluster.Apply(new ChangeRequest.Cancel(cluster.Begin(cluster.Next!).Operation!.Id));
         cluster.Pass(Timeout - 1);
@@ -283,14 +283,14 @@ internal sealed class AbsenceTests
     public void A_request_that_arrives_late_or_twice_changes_nothing()
     {
         var cluster = SettledCluster.Of("-----");
-        Repair(cluster, "n1");
+        Rebuild(cluster, "n1");
         var before = cluster.Topology;
-        cluster.Begin(new ChangeRequest.Repair(["n1", "n2"]));
+        cluster.Begin(new ChangeRequest.Rebuild(["n1", "n2"]));
         cluster.Begin(new ChangeRequest.Return(["n1", "n2"]));
         cluster.Topology.ShouldBeSameAs(before);
     }
 
-    private static void Repair(SettledCluster cluster, string name)
+    private static void Rebuild(SettledCluster cluster, string name)
     {
         cluster.Stop(name);
         cluster.Pass(Timeout);

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>Below feature level 4, a repair removes the member. <see cref="AbsenceTests"/> has the newer rules.</summary>
+/// <summary>Below feature level 4, a rebuild removes the member. <see cref="AbsenceTests"/> has the newer rules.</summary>
 public sealed class DeadNodePolicyTests
 {
     private const ulong Timeout = 1_000;

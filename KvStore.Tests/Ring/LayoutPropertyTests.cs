@@ -29,7 +29,7 @@ internal sealed class LayoutPropertyTests
             }
         }
 
-        if (seeds >= 60) kinds.ShouldBe(["Join", "Leave", "Replace", "Rebalance", "Rearrange", "Repair", "Return", "Cancel"], ignoreOrder: true);
+        if (seeds >= 60) kinds.ShouldBe(["Join", "Leave", "Replace", "Rebalance", "Rearrange", "Rebuild", "Return", "Cancel"], ignoreOrder: true);
     }
 
     private static void Run(Prng random, HashSet<string> kinds)
@@ -95,7 +95,7 @@ internal sealed class LayoutPropertyTests
                 return new ChangeRequest.Rearrange { Regroups = true };
             case 7 or 8:
                 cluster.Stop(Member(), Member());
-                return new ChangeRequest.Repair([]);
+                return new ChangeRequest.Rebuild([]);
             default:
                 cluster.Start([.. all.Where(_ => random.Chance(2, 3))]);
                 return new ChangeRequest.Return(all);

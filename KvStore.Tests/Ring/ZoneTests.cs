@@ -35,7 +35,7 @@ internal sealed class ZoneTests
         cluster.Apply(Prefer("d", "b"));
         PrimaryZones(cluster).ShouldBe(["d"]);
         cluster.Stop("n7", "n8");
-        cluster.Apply(new ChangeRequest.Repair([]));
+        cluster.Apply(new ChangeRequest.Rebuild([]));
         PrimaryZones(cluster).ShouldBe(["b"]);
     }
 
@@ -93,7 +93,7 @@ internal sealed class ZoneTests
     {
         var cluster = SettledCluster.Of("abcabc", level: FeatureLevel.Of(3));
         Should.Throw<ChangeRefusedException>(() => cluster.Apply(Prefer("a"))).Message.ShouldContain("finalize-upgrade");
-        Should.Throw<ChangeRefusedException>(() => cluster.Apply(new ChangeRequest.Repair([]))).Message.ShouldContain("finalize-upgrade");
+        Should.Throw<ChangeRefusedException>(() => cluster.Apply(new ChangeRequest.Rebuild([]))).Message.ShouldContain("finalize-upgrade");
         cluster.Begin(new ChangeRequest.Rebalance([("n1", 2)])).Operation!.Before.ShouldBeNull();
         cluster.Topology.Layout.ShouldBe(Layout.None);
         cluster.Topology.Members.ShouldAllBe(member => member.Team == 0 && member.Absence == default);

@@ -62,11 +62,11 @@ internal sealed class ConditionalWritesTests
                 _cluster.World.RunFor(LookEveryMs * Millisecond);
             }
 
-            Rebuilds.WithoutReason(_cluster.Timeline).ShouldBeEmpty(Timeline());
-            var (halts, rebuilds) = (_cluster.Running.Sum(n => n.Counters.PartitionHalts), _cluster.Running.Sum(n => n.Counters.SnapshotsInstalled));
+            Repairs.WithoutReason(_cluster.Timeline).ShouldBeEmpty(Timeline());
+            var (halts, repairs) = (_cluster.Running.Sum(n => n.Counters.PartitionHalts), _cluster.Running.Sum(n => n.Counters.SnapshotsInstalled));
             TestContext.Out.WriteLine(
                 $"{Count(RegisterOutcome.Ok)} successes, {Count(RegisterOutcome.ConditionFailed)} conditions failed, {Count(RegisterOutcome.Unknown)} unknown, "
-                    + $"{halts} halts, {rebuilds} rebuilds");
+                    + $"{halts} halts, {repairs} repairs");
         }
 
         public void Dispose() => _cluster.Dispose();
@@ -193,7 +193,7 @@ internal sealed class ConditionalWritesTests
                 disk.FlipBit($"/data/store/{name}", _random.Next(60), _random.Next(8));
         }
 
-        /// <summary>Reads every replica to its end. What cannot be read is reported, as by any reader, so the replica is rebuilt.</summary>
+        /// <summary>Reads every replica to its end. What cannot be read is reported, as by any reader, so the replica is repaired.</summary>
         private bool AreEqual()
         {
             var areWhole = _cluster.Running.All(node => node.HaltedCount == 0);

@@ -24,7 +24,7 @@ internal sealed class CorruptReplicaTests
     public void The_cluster_continues_and_the_rest_of_the_node_serves_while_a_follower_has_halted([Range(1, 3)] int seed)
     {
         using var cluster = Started((ulong)seed);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
@@ -65,7 +65,7 @@ internal sealed class CorruptReplicaTests
     public void A_restart_halts_at_the_same_place_and_a_snapshot_ends_it()
     {
         using var cluster = Started(4);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
@@ -90,10 +90,10 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
-    public void A_primary_that_halts_gives_leadership_away_without_losing_a_fast_write_and_is_given_none_until_it_is_rebuilt([Range(1, 5)] int seed)
+    public void A_primary_that_halts_gives_leadership_away_without_losing_a_fast_write_and_is_given_none_until_it_is_repaired([Range(1, 5)] int seed)
     {
         using var cluster = Started((ulong)seed);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
         CorruptTableOf(cluster, leader);
@@ -121,12 +121,12 @@ internal sealed class CorruptReplicaTests
         cluster.World.RunUntil(() => cluster[leader].HaltedCount == 0, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.World.RunUntil(() => RoleOf(cluster, leader) == RaftRole.Leader || cluster.Topology.ReplicasOf(cluster.PartitionOf(Key))[0].Value != leader,
             20 * Second)
-            .ShouldBeTrue("rebuilt, it may lead again");
+            .ShouldBeTrue("repaired, it may lead again");
         cluster.Await(cluster.Get(leader, Key)).Value.ShouldBe("60");
     }
 
     [Test]
-    public void A_corrupt_replica_is_rebuilt_by_itself_and_all_three_are_equal()
+    public void A_corrupt_replica_is_repaired_by_itself_and_all_three_are_equal()
     {
         using var cluster = Started(9);
         var leader = cluster.LeaderOf(Key);
@@ -147,7 +147,7 @@ internal sealed class CorruptReplicaTests
     public void A_halted_replica_takes_no_more_log_than_its_memory_may_hold_and_still_comes_back()
     {
         using var cluster = Started(11);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
@@ -188,7 +188,7 @@ internal sealed class CorruptReplicaTests
         var whole = 6 - leader - corrupt;
         for (var i = 3; i <= 60 && cluster[leader].Counters.SnapshotsInstalled == 0; i++)
         {
-            RoleOf(cluster, whole).ShouldBe(RaftRole.Leader, "it rebuilds the others, and hands back no leadership before");
+            RoleOf(cluster, whole).ShouldBe(RaftRole.Leader, "it repairs the others, and hands back no leadership before");
             revision = Cas(cluster, leader, revision, $"{i}");
             cluster.World.RunFor(Second / 4);
         }
@@ -238,12 +238,12 @@ internal sealed class CorruptReplicaTests
         Cas(cluster, leader, revision, "2");
     }
 
-    /// <summary>Reads fail for reasons that pass, too; and the primary may be corrupt where this replica is not, so that no replica can rebuild it.</summary>
+    /// <summary>Reads fail for reasons that pass, too; and the primary may be corrupt where this replica is not, so that no replica can repair it.</summary>
     [Test]
-    public void A_halted_replica_that_is_not_rebuilt_resumes_when_it_can_read_again()
+    public void A_halted_replica_that_is_not_repaired_resumes_when_it_can_read_again()
     {
         using var cluster = Started(19);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
@@ -270,7 +270,7 @@ internal sealed class CorruptReplicaTests
     public void A_halted_replica_makes_its_node_flush_no_more_often()
     {
         using var cluster = Started(16);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
@@ -290,7 +290,7 @@ internal sealed class CorruptReplicaTests
     public void A_halted_replica_costs_the_rest_of_the_node_no_flushes_and_its_log_stays_bounded([Range(15, 18)] int seed)
     {
         using var cluster = Started((ulong)seed);
-        WithoutRebuild(cluster);
+        WithoutRepair(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var whole = 6 - leader - corrupt;
@@ -397,7 +397,7 @@ internal sealed class CorruptReplicaTests
 
     private static SimCluster Started(ulong seed, NodeOptions options) => new SimCluster(seed, 3, 16, options).Led(12 * Second);
 
-    private static void WithoutRebuild(SimCluster cluster) => cluster.Network.IsLost = (_, _, type) => type == PeerFrame.SnapshotBegin;
+    private static void WithoutRepair(SimCluster cluster) => cluster.Network.IsLost = (_, _, type) => type == PeerFrame.SnapshotBegin;
 
     /// <summary>Writes a node's part of the key's partition to a table of its own and flips a bit in its first block.</summary>
     private static string CorruptTableOf(SimCluster cluster, int node)

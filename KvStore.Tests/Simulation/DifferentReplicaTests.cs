@@ -132,7 +132,7 @@ internal sealed class DifferentReplicaTests
         Verify(cluster, corrupt);
         cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, "corruption does not count as a difference");
         Contents(cluster).Distinct().Count().ShouldBe(1);
-        Rebuilds.WithoutReason(cluster.Timeline).ShouldBeEmpty();
+        Repairs.WithoutReason(cluster.Timeline).ShouldBeEmpty();
     }
 
     /// <summary>`kvctl repair` asks without slack first, and with slack afterwards.</summary>
@@ -235,7 +235,7 @@ internal sealed class DifferentReplicaTests
         cluster.World.RunUntil(() => IsWhole(cluster, 2), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster[2].Counters.SnapshotsInstalled.ShouldBeGreaterThan(0);
         Verify(cluster, 2);
-        Rebuilds.WithoutReason(cluster.Timeline).ShouldBeEmpty();
+        Repairs.WithoutReason(cluster.Timeline).ShouldBeEmpty();
     }
 
     [Test]

@@ -14,7 +14,7 @@ namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
 /// Applies the committed entries of one partition, in order. A condition may need a record that is not in memory. Then another thread reads it
-/// (<see cref="NodeContext.ColdReads"/>), and only this queue waits, not the shard. If the record cannot be read, the queue halts until the replica is rebuilt,
+/// (<see cref="NodeContext.ColdReads"/>), and only this queue waits, not the shard. If the record cannot be read, the queue halts until a repair,
 /// or until the record can be read again. It also halts at an entry that this release does not know, until a newer release runs here.
 /// </summary>
 internal sealed class ApplyQueue(
@@ -32,7 +32,7 @@ internal sealed class ApplyQueue(
     private const int CheckInterval = 16;
 
     /// <summary>
-    /// How often a halted queue retries reading its records. The disk error may be transient, and there may be no healthy replica to rebuild this one from.
+    /// How often a halted queue retries reading its records. The disk error may be transient, and there may be no healthy replica to repair this one from.
     /// </summary>
     private const long ReadAgainMs = 10_000;
 
@@ -132,7 +132,7 @@ internal sealed class ApplyQueue(
     }
 
     /// <summary>
-    /// Halts the replica until it is rebuilt, because its digest at an entry differed from the majority's. Does nothing if it was rebuilt since.
+    /// Halts the replica until it is repaired, because its digest at an entry differed from the majority's. Does nothing if it was repaired since.
     /// </summary>
     public void OnDifferent(LogIndex index)
     {
@@ -140,7 +140,7 @@ internal sealed class ApplyQueue(
         _head = null;
         Halt(ReplicaHalt.Divergence());
 
-        // This must survive a restart, because it may be long until the replica can be rebuilt.
+        // This must survive a restart, because it may be long until the replica can be repaired.
         var generation = store.Generation;
         Context.ColdReads.Post(store.Id, () => Context.Storage().NoteDifferent(store, generation));
     }
@@ -264,7 +264,7 @@ internal sealed class ApplyQueue(
         status.Halt = halt;
         _readAgainAtMs = shard.NowMs + ReadAgainMs;
         Interlocked.Increment(ref Context.Counters.PartitionHalts);
-        var until = halt.NeedsNewerRelease ? "a newer release runs here" : "it is rebuilt";
+        var until = halt.NeedsNewerRelease ? "a newer release runs here" : "it is repaired";
         Context.Log.Warn($"partition {store.Id.Value}: halted after index {raft.Applied}, until {until}: {cause.Message}");
         writes.OnHalted();
         feeds.CloseAll();

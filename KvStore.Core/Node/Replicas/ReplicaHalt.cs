@@ -23,8 +23,8 @@ public sealed record ReplicaHalt(PartitionId Partition, LogIndex Applied, IOExce
         return Cause switch
         {
             CorruptionException corruption =>
-                new CorruptionException(corruption.Path, corruption.Offset, $"{corruption.What}; {halted} and waits to be rebuilt"),
-            DivergenceException => new DivergenceException($"{halted}, because {Cause.Message}, and waits to be rebuilt"),
+                new CorruptionException(corruption.Path, corruption.Offset, $"{corruption.What}; {halted} and waits to be repaired"),
+            DivergenceException => new DivergenceException($"{halted}, because {Cause.Message}, and waits to be repaired"),
             _ => new NewerReleaseException($"{halted}: {Cause.Message}"),
         };
     }

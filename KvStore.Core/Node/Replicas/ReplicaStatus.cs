@@ -48,7 +48,7 @@ public sealed class ReplicaStatus(PartitionId id)
     /// <summary>Why the replica has halted. Null if it has not.</summary>
     public ReplicaHalt? Halt { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>Whether some of its records cannot be read. It continues, but should not lead until it is rebuilt.</summary>
+    /// <summary>Whether some of its records cannot be read. It continues, but should not lead until it is repaired.</summary>
     public bool HasCorruption { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
     /// <summary>Whether the last scrub found different digests, and no majority of the replicas agreed. Only the leader knows this.</summary>

@@ -62,7 +62,7 @@ public sealed record NodeOptions
     /// <summary>A member's replicas move to other nodes when no node has had contact with it for this long. 0 = never.</summary>
     public long DeadNodeTimeoutMs { get; init; } = 5 * 60_000;
 
-    /// <summary>Replaces <see cref="DeadNodeTimeoutMs"/> below feature level 4, where a repair removes the member. Null = the same.</summary>
+    /// <summary>Replaces <see cref="DeadNodeTimeoutMs"/> below feature level 4, where a rebuild removes the member. Null = the same.</summary>
     internal long? RemovalTimeoutMs { get; init; }
 
     /// <summary>

@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Scrub;
 
 /// <summary>
 /// Scrubs the partitions that this node leads, one at a time and each once per interval. A log entry fixes the state at which all replicas compute their
-/// digests (<see cref="ReplicaReader"/>). A replica that differs from the majority halts, and is rebuilt like a corrupt one.
+/// digests (<see cref="ReplicaReader"/>). A replica that differs from the majority halts, and is repaired like a corrupt one.
 /// </summary>
 internal sealed class Scrubber
 {

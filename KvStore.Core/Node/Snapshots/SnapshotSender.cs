@@ -147,8 +147,8 @@ internal sealed class SnapshotSender(
         next.NotBeforeNs <= now && isUp(next.Node) && !_outgoing.Values.Any(o => o.Node == next.Node && o.Export is null) && MaySend(next);
 
     /// <summary>
-    /// A corrupt replica cannot send a snapshot. It still stores the log, but not while it installs one. So corrupt replicas are rebuilt one at a time, and
-    /// only while all voters are up, unless there is no majority anyway. If replicas differ and no majority agrees, none is rebuilt.
+    /// A corrupt replica cannot send a snapshot. It still stores the log, but not while it installs one. So corrupt replicas are repaired one at a time, and
+    /// only while all voters are up, unless there is no majority anyway. If replicas differ and no majority agrees, none is repaired.
     /// </summary>
     private bool MaySend(OutgoingSnapshot next)
     {
@@ -159,7 +159,7 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>
-    /// Another replica may fail while a corrupt one is rebuilt. Then the corrupt one must store the log again at once, because it is half of the majority.
+    /// Another replica may fail while a corrupt one is repaired. Then the corrupt one must store the log again at once, because it is half of the majority.
     /// </summary>
     private bool MayContinue(OutgoingSnapshot outgoing) =>
         outgoing.Needed is not null || replicaMap.Find(outgoing.Partition) is not { Status: var status } || status.Read().IsUndecided || AreAllVotersUp(status);

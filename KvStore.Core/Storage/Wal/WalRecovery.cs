@@ -36,7 +36,7 @@ public sealed record WalRecoveryReport
 }
 
 /// <summary>
-/// Corruption of records that were durable, or may have been. They are never cut off, and the replicas of this node must be rebuilt from others.
+/// Corruption of records that were durable, or may have been. They are never cut off, and the replicas of this node must be copied from others.
 /// </summary>
 /// <param name="Path">The file.</param>
 /// <param name="Offset">Where in the file the first corrupt batch or header starts.</param>

@@ -22,7 +22,7 @@ public sealed class BashCompletionTests
         + "snapshot token explain top du leases doctor check bench help version schema completion")]
     [TestCase("cl", "cluster")]
     [TestCase("cluster ",
-        "init join invite replace leave rebalance repair recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret")]
+        "init join invite replace leave rebalance rebuild recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret")]
     [TestCase("cluster status --w", "--watch --wait")]
     [TestCase("--json get --q", "--quorum")]
     [TestCase("get --consistency ", "fast strong")]

@@ -60,8 +60,8 @@ public sealed class NodeMetricsTests
     {
         _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = Reported.HealthOf(Reported.Cluster("abcabcabc")) });
         Ratios().ShouldBe(["1", "1", "0.75"]);
-        var repaired = Reported.HealthOf(Reported.Repaired("abcabcabc", "n1 n4 n7"));
-        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = repaired });
+        var rebuilt = Reported.HealthOf(Reported.Rebuilt("abcabcabc", "n1 n4 n7"));
+        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = rebuilt });
         Ratios().Take(2).ShouldBe(["1", "0"]);
         Series(Export(), "kvd_absent_nodes").ShouldBe("3");
 

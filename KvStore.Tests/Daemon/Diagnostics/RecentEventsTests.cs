@@ -44,12 +44,12 @@ public sealed class RecentEventsTests
     }
 
     [Test]
-    public void Rebuilds_within_seconds_are_one_event()
+    public void Copies_within_seconds_are_one_event()
     {
         var events = new RecentEvents();
-        foreach (var (installed, nowMs) in ((long, long)[])[(2, 1_000), (2, 2_000), (5, 3_000), (6, 60_000)]) events.NoteRebuilds("n1", installed, nowMs);
+        foreach (var (installed, nowMs) in ((long, long)[])[(2, 1_000), (2, 2_000), (5, 3_000), (6, 60_000)]) events.NoteCopies("n1", installed, nowMs);
         events.Read().Select(entry => (entry.AtMs, entry.Text))
-            .ShouldBe([(60_000, "n1 rebuilt 1 replica from a peer"), (1_000, "n1 rebuilt 5 replicas from a peer")]);
+            .ShouldBe([(60_000, "n1 copied 1 replica from a peer"), (1_000, "n1 copied 5 replicas from a peer")]);
     }
 
     [Test]

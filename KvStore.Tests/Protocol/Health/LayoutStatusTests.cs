@@ -17,12 +17,12 @@ internal sealed class LayoutStatusTests
     {
         ["zones"] = () => Reported.Cluster("abcabcabc", preferred: "b c"),
         ["zone-down"] = () => Reported.Cluster("abcabcabc", "n1 n4 n7"),
-        ["zone-repaired"] = () => Reported.Repaired("abcabcabc", "n1 n4 n7"),
+        ["zone-rebuilt"] = () => Reported.Rebuilt("abcabcabc", "n1 n4 n7"),
         ["zone-lost"] = () => Reported.Cluster("aaabb", "n1 n2 n3", preferred: "a"),
         ["two-down"] = () => Reported.Cluster("------", "n1 n2"),
         ["one-down"] = () => Reported.Cluster("-----", "n5"),
-        ["absent"] = () => Reported.Repaired("-----", "n5"),
-        ["returning"] = () => Started(Reported.Repaired("------", "n1 n2"), "n1", "n2"),
+        ["absent"] = () => Reported.Rebuilt("-----", "n5"),
+        ["returning"] = () => Started(Reported.Rebuilt("------", "n1 n2"), "n1", "n2"),
         ["unlabelled"] = () => Reported.Cluster("---ab"),
     };
 
@@ -45,10 +45,10 @@ internal sealed class LayoutStatusTests
     }
 
     [Test]
-    public void An_absent_member_is_said_to_be_repaired_only_when_no_partition_needs_it()
+    public void An_absent_member_is_said_to_be_rebuilt_only_when_no_partition_needs_it()
     {
         var cluster = Reported.Cluster("-----", "n5");
-        cluster.Begin(new ChangeRequest.Repair([]));
+        cluster.Begin(new ChangeRequest.Rebuild([]));
         Reported.HealthOf(cluster).Sentence.ShouldStartWith("n5 is down, and other nodes are taking its replicas;");
         cluster.Begin(new ChangeRequest.Finish());
         var health = Reported.HealthOf(cluster);
@@ -61,7 +61,7 @@ internal sealed class LayoutStatusTests
     [Test]
     public void An_absent_member_that_is_up_is_balancing_and_ready()
     {
-        var health = Reported.HealthOf(Started(Reported.Repaired("-----", "n5"), "n5"));
+        var health = Reported.HealthOf(Started(Reported.Rebuilt("-----", "n5"), "n5"));
         (health.Level, health.Members[4].State).ShouldBe((HealthLevel.Healthy, HealthState.Balancing));
         HttpRoutes.HealthCheck(health, 5).Ok.ShouldBeTrue();
     }
@@ -69,7 +69,7 @@ internal sealed class LayoutStatusTests
     [Test]
     public void An_absent_member_is_no_reason_to_keep_another_running()
     {
-        var health = Reported.HealthOf(Reported.Repaired("-----", "n5"));
+        var health = Reported.HealthOf(Reported.Rebuilt("-----", "n5"));
         StopSafety.Of(health, [1]).IsSafe.ShouldBeTrue();
         var two = StopSafety.Of(health, [1, 2]);
         two.IsSafe.ShouldBeFalse();
@@ -80,7 +80,7 @@ internal sealed class LayoutStatusTests
     [Test]
     public void An_absent_member_may_be_wiped_only_after_it_has_closed_its_old_replicas()
     {
-        var cluster = Reported.Repaired("-----", "n5");
+        var cluster = Reported.Rebuilt("-----", "n5");
         StopSafety.WithoutData(Reported.HealthOf(cluster), [5]).IsSafe.ShouldBeFalse();
         cluster.Start("n5");
         StopSafety.WithoutData(Reported.HealthOf(cluster, status => status with { Replicas = 1 }), [5])
@@ -93,7 +93,7 @@ internal sealed class LayoutStatusTests
     [TestCase("n1 n2", false)]
     public void Without_notes_a_leave_is_advised_only_if_it_would_finish(string down, bool isAdvised)
     {
-        var health = Reported.HealthOf(Reported.Cluster("------", down), status => status with { RepairNotes = [] });
+        var health = Reported.HealthOf(Reported.Cluster("------", down), status => status with { RebuildNotes = [] });
         string.Concat(StatusDocument.Remarks(health)).Contains("cluster leave").ShouldBe(isAdvised);
     }
 

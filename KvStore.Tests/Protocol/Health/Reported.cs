@@ -24,9 +24,9 @@ internal static class Reported
     public static ClusterHealth HealthOf(SettledCluster cluster, Func<StatusReply, StatusReply>? change = null)
     {
         var topology = TopologyOf(cluster);
-        RepairNote[] notes =
+        RebuildNote[] notes =
         [
-            .. topology.Members.Select(member => new RepairNote(member.Node, cluster.NoteOn(member.Name)))
+            .. topology.Members.Select(member => new RebuildNote(member.Node, cluster.NoteOn(member.Name)))
                 .Where(note => note.Text is not null),
         ];
         return new ClusterHealth(topology, [.. topology.Members.Select(AnswerOf)]);
@@ -35,7 +35,7 @@ internal static class Reported
         {
             if (member.Liveness == Liveness.Down) return Samples.Silent(topology, member.Node);
             var status = Samples.Answering(topology, member.Node).Status!;
-            status = status with { RepairNotes = member.Node == topology.Leaders[0] ? notes : [] };
+            status = status with { RebuildNotes = member.Node == topology.Leaders[0] ? notes : [] };
             return new MemberAnswer(member, change?.Invoke(status) ?? status);
         }
     }
@@ -62,11 +62,11 @@ internal static class Reported
         return cluster;
     }
 
-    /// <summary>Like <see cref="Cluster"/>, after the repair of the nodes that are down.</summary>
-    public static SettledCluster Repaired(string zones, string down)
+    /// <summary>Like <see cref="Cluster"/>, after the rebuild of the nodes that are down.</summary>
+    public static SettledCluster Rebuilt(string zones, string down)
     {
         var cluster = Cluster(zones, down);
-        cluster.Apply(new ChangeRequest.Repair([]));
+        cluster.Apply(new ChangeRequest.Rebuild([]));
         return cluster;
     }
 }

@@ -111,7 +111,7 @@ internal sealed class SurvivalTests
         var regrouping = Reported.PlanOf(Grown(), new ChangeRequest.Rearrange { Regroups = true });
         ClusterChangeDocument.Text(regrouping, isPlan: true).ReplaceLineEndings(" ").ShouldContain(
             "Afterwards, the cluster survives the loss of any one node and 9 of 15 pairs of nodes.");
-        Survival.Planned(Reported.PlanOf(Reported.Cluster("-----", "n5"), new ChangeRequest.Repair([])).Topology!)
+        Survival.Planned(Reported.PlanOf(Reported.Cluster("-----", "n5"), new ChangeRequest.Rebuild([])).Topology!)
             .Afterwards.ShouldContain("the loss of any one further node, but not of two");
         Survival.Planned(Reported.PlanOf(Reported.Cluster("-----", "n5"), new ChangeRequest.Leave("n4")).Topology!)
             .Afterwards.ShouldBe("Afterwards, the cluster survives no further loss of a node.");

@@ -21,7 +21,7 @@ internal sealed class ZoneProtectionTests
     public void A_zone_without_replicas_is_degraded_unless_three_others_have_them(string zones, bool isDegraded)
     {
         const string Gap = "zone b has no current replica of 128 of 128 partitions";
-        var cluster = Reported.Repaired(zones, "n4");
+        var cluster = Reported.Rebuilt(zones, "n4");
         cluster.Start("n4");
         var health = Reported.HealthOf(cluster);
         health.Level.ShouldBe(isDegraded ? HealthLevel.Degraded : HealthLevel.Healthy);
@@ -32,7 +32,7 @@ internal sealed class ZoneProtectionTests
     [Test]
     public void A_zone_lacks_replicas_until_its_return_has_ended_but_a_new_zone_has_lost_nothing([Values] bool isNew)
     {
-        var cluster = isNew ? Reported.Cluster("aaa") : Reported.Repaired("aaab", "n4");
+        var cluster = isNew ? Reported.Cluster("aaa") : Reported.Rebuilt("aaab", "n4");
         cluster.Start("n4");
         cluster.Begin(isNew ? new ChangeRequest.Join(SettledCluster.Node("n4", "b")) : new ChangeRequest.Return(["n4"]));
         var health = Reported.HealthOf(cluster, status => status with { Moves = [new() { Partition = 7, Voters = [1, 2, 3] }] });
@@ -42,9 +42,9 @@ internal sealed class ZoneProtectionTests
     [Test]
     public void A_refused_return_reaches_check_and_doctor()
     {
-        var cluster = Reported.Repaired("----", "n4");
+        var cluster = Reported.Rebuilt("----", "n4");
         cluster.Start("n4");
-        var health = Reported.HealthOf(cluster, status => status with { RepairNotes = [new(4, "Free space.", IsRefused: true)] });
+        var health = Reported.HealthOf(cluster, status => status with { RebuildNotes = [new(4, "Free space.", IsRefused: true)] });
         Check(health).Line.ShouldStartWith("KVD WARNING: all 4 nodes are up, n4 is waiting for disk space");
         Doctor(health).ShouldContain("n4 stays absent, and has no current replicas. Free space.");
     }

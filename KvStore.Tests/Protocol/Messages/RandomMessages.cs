@@ -384,7 +384,7 @@ internal static class RandomMessages
                 IsInferred = r.Next(2) == 0,
                 IsInDowntime = r.Next(2) == 0,
             }),
-            16 => new ChangeRequest.Repair(RandomList(r, 3, Text)),
+            16 => new ChangeRequest.Rebuild(RandomList(r, 3, Text)),
             17 => new ChangeRequest.Return(RandomList(r, 3, Text)),
             18 => new ChangeRequest.Rearrange
             {

@@ -50,7 +50,7 @@ internal static class RandomStatus
         Undecided = RandomList(r, 20, U16),
         Standstill = Text(r),
         Sizes = RandomList(r, 3, m => new PartitionSize(U16(m), U64(m))),
-        RepairNotes = RandomList(r, 3, m => new RepairNote(U16(m), Text(m), U16(m) % 2 == 0)),
+        RebuildNotes = RandomList(r, 3, m => new RebuildNote(U16(m), Text(m), U16(m) % 2 == 0)),
         ConfiguredZone = Text(r),
         StaleReplicas = U16(r),
         FreeBytes = U64(r),

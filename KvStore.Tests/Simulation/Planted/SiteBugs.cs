@@ -1,6 +1,6 @@
 namespace KvStore.Tests.Simulation.Planted;
 
-/// <summary>Mistakes in zones, repairs and returns.</summary>
+/// <summary>Mistakes in zones, rebuilds and returns.</summary>
 internal static class SiteBugs
 {
     private const string Balancer = "KvStore.Core/Node/Cluster/Leadership/LeaderBalancer.cs";

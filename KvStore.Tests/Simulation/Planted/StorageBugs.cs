@@ -97,7 +97,7 @@ internal static class StorageBugs
         {
             Story = "EngineModelTests",
         },
-        new("damage-unnoticed", "corruption that no client reads is found, and the replica is rebuilt",
+        new("damage-unnoticed", "corruption that no client reads is found, and the replica is repaired",
             new PlantedEdit("KvStore.Core/Storage/Compaction/CorruptTables.cs",
                 "find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);", ""))
         {

@@ -23,7 +23,7 @@ internal enum MemberChange
     Regroup = 8,
 
     /// <summary>The replicas of all members that are down move to the others.</summary>
-    Repair = 9,
+    Rebuild = 9,
 }
 
 /// <summary>What a node has to do with a partition that moves.</summary>

@@ -43,7 +43,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
         else if (kind == MemberChange.Zones) Ask(new ChangeRequest.Rearrange { Zones = ZonesFor(topology, random), PreferredZones = [] });
         else if (kind == MemberChange.PreferZone) Ask(new ChangeRequest.Rearrange { PreferredZones = [$"z{random.Next(2)}"] });
         else if (kind == MemberChange.Regroup) Ask(new ChangeRequest.Rearrange { Regroups = true });
-        else if (kind == MemberChange.Repair) Ask(new ChangeRequest.Repair([]));
+        else if (kind == MemberChange.Rebuild) Ask(new ChangeRequest.Rebuild([]));
         else Ask(new ChangeRequest.Rebalance([(member, (uint)random.Next(2, 5))]));
     }
 

@@ -138,7 +138,7 @@ internal sealed class SimulationRun : IDisposable
         return isAtRest ? FinalState.Read(_cluster.Running) : [];
     }
 
-    /// <summary>A member that has flapped waits before it takes its share back. One that is down now may still be repaired.</summary>
+    /// <summary>A member that has flapped waits before it takes its share back. One that is down now may still be rebuilt.</summary>
     private long ReturnWithinNs => SitePlan.IsFor(_scenario.Seed)
         ? 2 * _cluster.Topology.Members.Max(member => member.Absence.Backoff) * _scenario.Options.DeadNodeTimeoutMs * NsPerMs
         : 0;

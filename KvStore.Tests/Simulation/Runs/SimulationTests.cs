@@ -37,7 +37,7 @@ internal sealed class SimulationTests
 
     [Test]
     [Slow]
-    public void Keeps_every_guarantee_while_nodes_are_repaired_and_return()
+    public void Keeps_every_guarantee_while_nodes_are_rebuilt_and_return()
     {
         var operations = TallyOfCleanRuns(SitePlan.FirstSeed, SiteSeeds).Operations;
         foreach (var needed in (string[])["Retire Done", "Retire Cancelled", "Return Done", "Rebalance Done", "Join Done"]) operations.ShouldContainKey(needed);

@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
-/// A plan for up to nine nodes in zones, with so short a timeout that repairs and returns meet all other faults. An operator
+/// A plan for up to nine nodes in zones, with so short a timeout that rebuilds and returns meet all other faults. An operator
 /// also changes zones, the preferred zone and the teams.
 /// </summary>
 internal static class SitePlan
@@ -24,7 +24,7 @@ internal static class SitePlan
 
     private static ImmutableArray<Fault> Draw(Prng random, int nodes, int durationMs)
     {
-        // A Move bypasses the topology's record, so the next repair would undo it.
+        // A Move bypasses the topology's record, so the next rebuild would undo it.
         var faults = FaultPlan.Draw(random.Fork(), nodes, durationMs).Where(fault => fault.Kind != FaultKind.Move).ToList();
         Fault Change(int atMs, MemberChange kind) => new(atMs, 0, FaultKind.ChangeMembers, Node: 1, (int)kind, random.Next(int.MaxValue));
         if (random.Chance(2, 3)) faults.Add(Change(0, MemberChange.Zones));

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Simulation.Sites;
 
 internal sealed class PreferredZoneTests
 {
-    private static readonly Core.Node.Runtime.NodeOptions NoRepair = SimCluster.SmallOptions;
+    private static readonly Core.Node.Runtime.NodeOptions NoRebuild = SimCluster.SmallOptions;
 
     [Test]
     public void Slow_disks_in_the_whole_preferred_zone_move_no_primary_out_of_it([Range(1UL, 3UL)] ulong seed)
@@ -24,7 +24,7 @@ internal sealed class PreferredZoneTests
     [Test]
     public void A_distant_preferred_zone_leads_also_after_restarts([Values(30, 300)] int roundTripMs, [Range(1UL, 3UL)] ulong seed)
     {
-        using var scene = new SiteScene("aab", seed, preferred: ["b"], options: NoRepair);
+        using var scene = new SiteScene("aab", seed, preferred: ["b"], options: NoRebuild);
         scene.Cluster.Network.Delay = (from, to, _) => from.Value == 3 || to.Value == 3 ? roundTripMs * 500_000L : 0;
         scene.Pass(40);
         scene.Cluster[3].PrimaryCount.ShouldBe(16);
@@ -39,7 +39,7 @@ internal sealed class PreferredZoneTests
     [Test]
     public void Leadership_stays_in_the_zone_when_a_node_fails_and_returns_to_any_of_its_nodes()
     {
-        using var scene = new SiteScene("aab", preferred: ["a"], options: NoRepair);
+        using var scene = new SiteScene("aab", preferred: ["a"], options: NoRebuild);
         var cluster = scene.Cluster;
         cluster.Kill(1);
         scene.WriteAll();
@@ -58,7 +58,7 @@ internal sealed class PreferredZoneTests
     [Test]
     public void A_node_that_stops_hands_over_within_its_zone()
     {
-        using var scene = new SiteScene("baa", preferred: ["a"], options: NoRepair);
+        using var scene = new SiteScene("baa", preferred: ["a"], options: NoRebuild);
         scene.AwaitBalance();
         scene.Cluster[2].HandOver();
         scene.Cluster.World.RunUntil(() => scene.Cluster[1].PrimaryCount > 0, 3 * SiteScene.Second).ShouldBeFalse();
@@ -68,7 +68,7 @@ internal sealed class PreferredZoneTests
     [Test]
     public void The_second_preferred_zone_leads_while_the_first_is_down()
     {
-        using var scene = new SiteScene("abc", preferred: ["c", "b"], options: NoRepair);
+        using var scene = new SiteScene("abc", preferred: ["c", "b"], options: NoRebuild);
         scene.Cluster.Crash(3);
         scene.Await(() => scene.Cluster[2].PrimaryCount == 16, seconds: 15);
     }

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.Sites;
 
-/// <summary>Nodes are destroyed at any moment of a repair, a return or a regrouping, and the operator follows the runbook.</summary>
+/// <summary>Nodes are destroyed at any moment of a rebuild, a return or a regrouping, and the operator follows the runbook.</summary>
 internal sealed class SiteRecoveryTests
 {
     private static readonly string[] Layouts = ["aaabb", "aabb", "-----", "aaabbb", "abcabc", "-------"];
@@ -25,7 +25,7 @@ internal sealed class SiteRecoveryTests
         var first = 1 + random.Next(zones.Length);
         cluster.Crash(first);
         scene.Await(() => scene.Absent != "");
-        if (random.Chance(1, 2)) scene.AwaitRepairOf($"{first}");
+        if (random.Chance(1, 2)) scene.AwaitRebuildOf($"{first}");
         scene.WriteAll();
         cluster.World.RunFor(SiteScene.Second / 2);
         if (random.Chance(1, 2))

@@ -11,7 +11,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.Sites;
 
-/// <summary>A simulated cluster in zones, with a short timeout for repairs, and a key in every partition.</summary>
+/// <summary>A simulated cluster in zones, with a short timeout for rebuilds, and a key in every partition.</summary>
 internal sealed class SiteScene : IDisposable
 {
     public const long Second = 1_000_000_000;
@@ -42,7 +42,7 @@ internal sealed class SiteScene : IDisposable
 
     public string Absent => string.Join(' ', Topology.Members.Where(member => member.Absence.IsAbsent).Select(member => member.Id.Value));
 
-    public IEnumerable<string> Notes => Cluster.Running.SelectMany(node => node.Report().RepairNotes).Select(note => note.Text).Distinct();
+    public IEnumerable<string> Notes => Cluster.Running.SelectMany(node => node.Report().RebuildNotes).Select(note => note.Text).Distinct();
 
     /// <summary>The value that the keys got last.</summary>
     public string Value => $"{_round}";
@@ -81,7 +81,7 @@ internal sealed class SiteScene : IDisposable
         }
     }
 
-    public void AwaitRepairOf(string absent) => Await(() => Absent == absent && Topology.Operations.All(operation => !operation.IsOpen));
+    public void AwaitRebuildOf(string absent) => Await(() => Absent == absent && Topology.Operations.All(operation => !operation.IsOpen));
 
     /// <summary>Waits until no member is absent, and every partition is led by its preferred node. Then checks the placement.</summary>
     public void AwaitBalance(int seconds = 120)

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.Sites;
 
-/// <summary>What a node does with the replicas that a repair has removed while it was down.</summary>
+/// <summary>What a node does with the replicas that a rebuild has removed while it was down.</summary>
 internal sealed class StaleReplicaTests
 {
     [Test]
@@ -16,7 +16,7 @@ internal sealed class StaleReplicaTests
         using var scene = new SiteScene("aaab", preferred: ["a"]);
         var (cluster, had) = (scene.Cluster, scene.Value);
         scene.Pass(1);
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         scene.WriteAll();
         scene.Change(new ChangeRequest.Pause());
         cluster.Restart(4);
@@ -41,7 +41,7 @@ internal sealed class StaleReplicaTests
         using var scene = new SiteScene("aaabb", preferred: ["a"]);
         var cluster = scene.Cluster;
         var held = cluster[4].Storage.Partitions.Count;
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         scene.Change(new ChangeRequest.Pause());
         cluster.Crash(5);
         cluster.Restart(4);
@@ -65,9 +65,9 @@ internal sealed class StaleReplicaTests
     {
         using var scene = new SiteScene("aaabb", preferred: ["a"]);
         var cluster = scene.Cluster;
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         cluster.Crash(5);
-        scene.AwaitRepairOf("4 5");
+        scene.AwaitRebuildOf("4 5");
         scene.Change(new ChangeRequest.Pause());
         cluster.Restart(4);
         scene.Pass(5);
@@ -88,7 +88,7 @@ internal sealed class StaleReplicaTests
     public void An_operator_may_end_a_zone_that_has_only_stale_replicas()
     {
         using var scene = new SiteScene("aaab");
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         scene.Change(new ChangeRequest.Pause());
         scene.Cluster.Restart(4);
         scene.Pass(5);
@@ -107,7 +107,7 @@ internal sealed class StaleReplicaTests
         foreach (var other in (ushort[])[1, 2, 3]) cluster.Network.Cut(new NodeId(4), new NodeId(other));
         for (var i = 0; i < 20; i++) cluster.Put(4, strong, "never committed");
         cluster.BodyOf(cluster.Put(4, fast, "acknowledged", WriteMode.Fast));
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         cluster.Network.Heal();
         cluster.Restart(4);
         scene.Await(() => HasTails(cluster, 4));
@@ -135,7 +135,7 @@ internal sealed class StaleReplicaTests
         Fill(scene, 600_000);
         LeaveSpare(cluster, 4, cluster[4].Storage.ReadStatistics().DataBytes * 3 / 7);
         var capacity = cluster.DiskOf(4).CapacityBytes;
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         Fill(scene, 600_000);
         cluster.DiskOf(4).CapacityBytes = capacity;
         cluster.Restart(4);
@@ -149,7 +149,7 @@ internal sealed class StaleReplicaTests
         var options = SimCluster.SmallOptions with { DeadNodeTimeoutMs = SiteScene.TimeoutMs, MemTableBytes = 32 << 20 };
         using var scene = new SiteScene("----", options: options);
         var cluster = scene.Cluster;
-        Repair(scene, 4);
+        Rebuild(scene, 4);
 
         // The node has space for each of these tables, but not for all.
         foreach (var suffix in (string[])["a", "b", "c"]) Fill(scene, 300_000, suffix);
@@ -173,7 +173,7 @@ internal sealed class StaleReplicaTests
         using var scene = new SiteScene(zones);
         var cluster = scene.Cluster;
         scene.Pass(1);
-        Repair(scene, 4);
+        Rebuild(scene, 4);
         scene.WriteAll();
         scene.Pass(1);
         foreach (var node in hasQuorum ? [] : (int[])[2, 3]) cluster.Crash(node);
@@ -216,10 +216,10 @@ internal sealed class StaleReplicaTests
         cluster.Running.SelectMany(node => node.Replicas).ShouldAllBe(replica => replica.Raft.Self.IsSeed);
     }
 
-    private static void Repair(SiteScene scene, int node)
+    private static void Rebuild(SiteScene scene, int node)
     {
         scene.Cluster.Crash(node);
-        scene.AwaitRepairOf($"{node}");
+        scene.AwaitRebuildOf($"{node}");
     }
 
     private static bool HasTails(SimCluster cluster, int node) =>

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Simulation.Sites;
 
 /// <summary>
-/// One of two zones is destroyed at any moment of repairs and returns. The other zone must still have each acknowledged
+/// One of two zones is destroyed at any moment of rebuilds and returns. The other zone must still have each acknowledged
 /// write that one of its nodes had on its disk when that node went down.
 /// </summary>
 internal sealed class ZoneLossTests
@@ -71,7 +71,7 @@ internal sealed class ZoneLossTests
             _count("writes checked", _expected.Count);
         }
 
-        /// <summary>Nodes go down, are repaired and return. The next outage may begin before their return has ended.</summary>
+        /// <summary>Nodes go down, are rebuilt and return. The next outage may begin before their return has ended.</summary>
         private IEnumerable<Action> Outage()
         {
             int[] down = _random.Chance(2, 3)
@@ -89,7 +89,7 @@ internal sealed class ZoneLossTests
             yield return () =>
             {
                 _scene.Pass(2);
-                if (down.Length > 1) Order(new ChangeRequest.Repair([]));
+                if (down.Length > 1) Order(new ChangeRequest.Rebuild([]));
                 WaitAWhile(() => _scene.Absent != "");
             };
             yield return () =>

@@ -57,7 +57,7 @@ internal sealed class Export(ulong id, LocalReplica from, PinnedState pinned, Lo
         }
         catch (IOException cause) when (CorruptionException.Of(cause) is { } corruption)
         {
-            // Another replica must lead the partition. The next export then reads that one, and this one is rebuilt.
+            // Another replica must lead the partition. The next export then reads that one, and this one is repaired.
             from.Store.Report(corruption);
             throw;
         }

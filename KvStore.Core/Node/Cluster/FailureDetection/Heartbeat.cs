@@ -34,19 +34,19 @@ public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogI
 public readonly record struct ClaimException(PartitionId Partition, Term Term);
 
 /// <summary>
-/// A replica of the sender that is halted or cannot serve a Raft snapshot, and its applied index. A leader that has applied as much rebuilds it.
+/// A replica of the sender that is halted or cannot serve a Raft snapshot, and its applied index. A leader that has applied as much repairs it.
 /// </summary>
 public readonly record struct HaltedReplica(PartitionId Partition, LogIndex Applied)
 {
-    /// <summary>No leader can have applied this much, so none rebuilds the replica. It needs a newer release, not a Raft snapshot.</summary>
-    private static readonly LogIndex s_notToBeRebuilt = new(ulong.MaxValue);
+    /// <summary>No leader can have applied this much, so none repairs the replica. It needs a newer release, not a Raft snapshot.</summary>
+    private static readonly LogIndex s_notToBeRepaired = new(ulong.MaxValue);
 
-    public bool NeedsNewerRelease => Applied == s_notToBeRebuilt;
+    public bool NeedsNewerRelease => Applied == s_notToBeRepaired;
 
     /// <summary>Returns null if the replica is healthy.</summary>
     public static HaltedReplica? Of(ReplicaStatus status) => !status.IsCorrupt
         ? null
-        : new HaltedReplica(status.Id, status.Halt is { NeedsNewerRelease: true } ? s_notToBeRebuilt : status.Read().Applied);
+        : new HaltedReplica(status.Id, status.Halt is { NeedsNewerRelease: true } ? s_notToBeRepaired : status.Read().Applied);
 }
 
 /// <summary>The message that each node sends to each peer, by default ten times a second: it is alive, what it leads, and what it has received.</summary>

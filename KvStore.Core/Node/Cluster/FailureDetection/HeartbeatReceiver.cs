@@ -69,7 +69,7 @@ internal sealed class HeartbeatReceiver(
         }
     }
 
-    /// <summary>Passes halted replicas to their leaders on this node, which must rebuild them.</summary>
+    /// <summary>Passes halted replicas to their leaders on this node, which must repair them.</summary>
     private void ReportHalts(NodeId from, Heartbeat heartbeat)
     {
         foreach (var (id, applied) in heartbeat.Halted)

@@ -63,8 +63,8 @@ internal sealed class HealthReporter(
     /// <summary>The host sets this, so that all members learn of its restore points.</summary>
     public BackupReport Backup { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = BackupReport.None;
 
-    /// <inheritdoc cref="StatusReply.RepairNotes"/>
-    public IReadOnlyList<RepairNote> RepairNotes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = [];
+    /// <inheritdoc cref="StatusReply.RebuildNotes"/>
+    public IReadOnlyList<RebuildNote> RebuildNotes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = [];
 
     /// <summary>The median of the members' clocks, since the Unix epoch. Any thread.</summary>
     public long WallMs => context.Clock.WallMs;
@@ -133,7 +133,7 @@ internal sealed class HealthReporter(
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,
             AwaitedMembers = Volatile.Read(ref _awaitedMembers),
-            RepairNotes = RepairNotes,
+            RebuildNotes = RebuildNotes,
             Sizes = [.. replicaMap.All.Where(held => held.Status.Role == RaftRole.Leader).Select(SizeOf)],
             Name = self.Name,
             Address = self.Address,

@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Etcd.StateMachine;
 /// <remarks>
 /// A put in the dropped rows would show in the keys as they were before the oldest row, unless a deletion followed it. A deletion
 /// would show in the <see cref="DeletedRanges"/>, and for a single key also in its create revision. Clients resume at a revision
-/// that may have written their keys, so the puts of the start revision are rebuilt from the records.
+/// that may have written their keys, so the puts of the start revision are derived from the records.
 /// </remarks>
 internal static class WatchResume
 {

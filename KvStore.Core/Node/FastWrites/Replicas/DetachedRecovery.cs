@@ -5,7 +5,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
-/// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/>
+/// Recovers the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/>
 /// says which.
 /// </summary>
 internal sealed class DetachedRecovery

@@ -7,7 +7,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Rebuilds one partition's log from the WAL. Only the storage engine's manifest says what is applied. Older entries are kept by address, for
+/// Recovers one partition's log from the WAL. Only the storage engine's manifest says what is applied. Older entries are kept by address, for
 /// followers. If a log does not have the applied entry, it is dropped.
 /// </summary>
 /// <param name="applied">The applied state according to the manifest.</param>

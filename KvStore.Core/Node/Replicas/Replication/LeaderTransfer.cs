@@ -29,7 +29,7 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
     public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * SyncMsOf(replica));
 
     /// <summary>
-    /// Reacts to corruption in this replica's store. The replica keeps running, and heartbeats report the corruption until the leader rebuilds it. A corrupt
+    /// Reacts to corruption in this replica's store. The replica keeps running, and heartbeats report the corruption until the leader repairs it. A corrupt
     /// leader first transfers leadership, unless both other replicas are corrupt too. Called at least once a second.
     /// </summary>
     /// <returns>Whether a transfer has begun.</returns>
@@ -43,7 +43,7 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
         }
 
         if (!status.HasCorruption)
-            shard.Context.Log.Warn($"partition {status.Id.Value}: waits to be rebuilt, because some of its records cannot be read: {corruption.Message}");
+            shard.Context.Log.Warn($"partition {status.Id.Value}: waits to be repaired, because some of its records cannot be read: {corruption.Message}");
         status.HasCorruption = true;
         if (raft.Role != RaftRole.Leader || shard.NowMs < _retryAtMs) return false;
         _retryAtMs = shard.NowMs + CorruptRetryMs;

@@ -1,8 +1,10 @@
 using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Cluster.Rebuilds;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
@@ -10,9 +12,9 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// Makes the automatic changes of the topology. The leader of the topology's record acts, and the next leader continues.
 /// Only clock jumps are reported by every node.
 /// </summary>
-internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
+internal sealed class TopologyController(Coordinator coordinator, HealthReporter health)
 {
-    private readonly RepairController _repairs = new(coordinator, health);
+    private readonly RebuildController _rebuilds = new(coordinator.ThisNode, coordinator.Heartbeats, health);
 
     /// <summary>When the present hour of the trial of a newer release began.</summary>
     private long _hourBeganNs;
@@ -27,7 +29,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         var node = coordinator.ThisNode;
         if (_hourBeganNs == 0) _hourBeganNs = node.NowNs;
         var decides = coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) == node.Self;
-        _repairs.Observe(decides);
+        _rebuilds.Observe(decides);
         if (UnlistedJump() is { } jump) Submit(new ChangeRequest.ReportJump(jump));
         if (!decides)
         {
@@ -37,14 +39,19 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
 
         var topology = node.Topology;
         var view = health.View(topology);
-        var repair = _repairs.Next(topology, view);
-        var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish() : repair ?? TrialOf(topology, view);
+        var rebuild = _rebuilds.Next(topology, view);
+        var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish() : rebuild ?? TrialOf(topology, view);
         if (change is not null) Submit(change);
     }
 
     private void Submit(ChangeRequest change) => coordinator.Submit(
         new ChangeTopology(change),
-        new RequestContext { Sink = _repairs.SinkFor(change) ?? this, Id = 0, DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs) });
+        new RequestContext
+        {
+            Sink = new RefusalSink(_rebuilds, change),
+            Id = 0,
+            DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs),
+        });
 
     /// <summary>Returns the oldest jump of the cluster time about which this node knows more than the topology.</summary>
     private ClockJump? UnlistedJump()
@@ -74,8 +81,13 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         return new ChangeRequest.CountTrial();
     }
 
-    /// <summary>Ignores the outcome, because the next tick finds what is left to do.</summary>
-    public void Reply(ulong requestId, in Answer answer)
+    /// <summary>Reports a lack of space. After any other outcome, the next tick finds what is left to do.</summary>
+    private sealed class RefusalSink(RebuildController rebuilds, ChangeRequest change) : IReplySink
     {
+        public void Reply(ulong requestId, in Answer answer)
+        {
+            if (answer.Type == FrameType.Error && answer.Error is { Code: KvError.DiskFull } error)
+                rebuilds.OnDiskFull(change, error.Message);
+        }
     }
 }

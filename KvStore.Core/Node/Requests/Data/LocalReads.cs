@@ -41,7 +41,7 @@ internal readonly record struct PinnedRead(
 /// <summary>Reads of the replicas on this node, on the caller's thread: pinned views, no queue.</summary>
 internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Heartbeats heartbeats)
 {
-    /// <summary>See <see cref="MayAnswer"/>. Three members have no node to which a repair could move a replica.</summary>
+    /// <summary>See <see cref="MayAnswer"/>. Three members have no node to which a rebuild could move a replica.</summary>
     private bool _isStarting = context.Topology.Members.Length > Topology.MinMembers;
 
     /// <summary>Whether this node has a replica that may answer reads.</summary>
@@ -188,7 +188,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     }
 
     /// <summary>
-    /// A repair may have removed the replica while the node was down. So after a start, it answers only when a leader has
+    /// A rebuild may have removed the replica while the node was down. So after a start, it answers only when a leader has
     /// confirmed its state, or when the live peers have had time to report its removal.
     /// </summary>
     private bool MayAnswer(LocalReplica held)

@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>Passes what the entries of one replica do to the feeds of their keys. Only the shard uses this.</summary>
 /// <remarks>
-/// The WAL cannot serve as a feed: all partitions share its size, a rebuilt replica has none, and an entry does not say whether its condition failed, its id
+/// The WAL cannot serve as a feed: all partitions share its size, a copied replica has none, and an entry does not say whether its condition failed, its id
 /// was a repeat, or its merge lost.
 /// </remarks>
 internal sealed class ReplicaFeeds(Shard shard, PartitionStore store) : IChangeListener

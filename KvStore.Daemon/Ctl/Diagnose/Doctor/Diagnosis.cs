@@ -37,7 +37,7 @@ internal static class Diagnosis
         foreach (var host in SharedHosts.Of(cluster.Topology))
             yield return new(host, $"{SharedHosts.Risk} Give each node a host of its own: see docs/how-to/run-on-one-host.md.");
         foreach (var member in cluster.Members.Where(member => member.IsReturnRefused))
-            yield return new($"{member.Member.Name} stays absent, and has no current replicas", member.RepairNote);
+            yield return new($"{member.Member.Name} stays absent, and has no current replicas", member.RebuildNote);
         foreach (var twin in ZoneNames.TwinsOf(cluster.Topology)) yield return new(twin.What, twin.Advice);
         foreach (var finding in LayoutDiagnosis.Of(cluster)) yield return finding;
         foreach (var member in cluster.Members)

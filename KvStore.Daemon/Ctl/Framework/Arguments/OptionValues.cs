@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Framework.Arguments;
@@ -14,7 +15,7 @@ internal static class OptionValues
 {
     /// <summary>The command line in a form that the library reads as it was meant.</summary>
     /// <param name="error">Null, unless a flag has a value other than true or false, or a value is missing.</param>
-    public static string[] Bind(Command root, string[] words, out string? error)
+    public static string[] Bind(ToolCommand root, string[] words, out string? error)
     {
         error = null;
         var (command, options) = (root, root.Options.ToList());
@@ -23,7 +24,7 @@ internal static class OptionValues
         {
             var word = words[i];
             if (word == "--") return [.. bound, .. words[i..]];
-            if (command.Subcommands.FirstOrDefault(sub => sub.Name == word) is { } next)
+            if (command.Subcommand(word) is { } next)
             {
                 command = next;
                 options.InsertRange(0, next.Options);

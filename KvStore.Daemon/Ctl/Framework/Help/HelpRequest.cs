@@ -15,7 +15,7 @@ internal static class HelpRequest
         var command = tool;
         foreach (var word in words)
         {
-            command = command.Subcommands.OfType<ToolCommand>().FirstOrDefault(c => c.Name == word)
+            command = command.Subcommand(word)
                 ?? throw new UsageException($"unknown command '{word}'{Suggestion.Command(command, word)}");
         }
 

@@ -22,6 +22,10 @@ internal class ToolCommand(string name, string description, string example) : Co
     /// <summary>What its help says beside commands, arguments and options.</summary>
     public IReadOnlyList<HelpSection> More { get; init; } = [];
 
+    /// <summary>Returns the subcommand with this name or alias, or null.</summary>
+    public ToolCommand? Subcommand(string word) =>
+        Subcommands.OfType<ToolCommand>().FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word));
+
     /// <summary>Adds options, in the order in which the help lists them.</summary>
     protected void AddOptions(params ReadOnlySpan<Option> options)
     {

@@ -33,6 +33,33 @@ public sealed class ChangeCommandTests
         ChangeRequest.Decode(node.Only(FrameType.ChangeTopology)).ShouldBe(new ChangeRequest.Leave("n4"));
     }
 
+    [TestCase("cluster rebuild", ExitCode.Done, 1)]
+    [TestCase("cluster rebuild --json", ExitCode.Done, 1)]
+    [TestCase("cluster rebuild --plan --json", ExitCode.Done, 1)]
+    [TestCase("--json cluster rebuild --detach", ExitCode.Done, 1)]
+    [TestCase("cluster rebuild --plan=no", ExitCode.Usage, 0)]
+    [TestCase("cluster rebuild --timeout --plan", ExitCode.Usage, 0)]
+    [TestCase("cluster rebuild n4 --json", ExitCode.Usage, 0)]
+    [TestCase("cluster rebuild --help", ExitCode.Done, 0)]
+    [TestCase("help cluster rebuild", ExitCode.Done, 0)]
+    public async Task The_former_name_of_rebuild_does_the_same(string line, int status, int changes)
+    {
+        (await RunAsync(line.Replace("rebuild", "repair"))).ShouldBe(await RunAsync(line));
+
+        async Task<(string Out, string Error)> RunAsync(string words)
+        {
+            await using var node = Changing(OperationResult.Done);
+            var run = await CtlRun.AtAsync(node, words.Split(' '));
+            run.Code.ShouldBe(status, run.Error);
+            node.Received.Count(request => request.Type == FrameType.ChangeTopology).ShouldBe(changes);
+            if (changes == 0) return (run.Out, run.Error);
+            var sent = ChangeRequest.Decode(node.Only(FrameType.ChangeTopology));
+            sent.ShouldBeOfType<ChangeRequest.Rebuild>().Nodes.ShouldBeEmpty();
+            sent.IsPlan.ShouldBe(words.Contains("--plan", StringComparison.Ordinal));
+            return (run.Out, run.Error);
+        }
+    }
+
     [Test]
     public async Task Names_and_numbers_may_stand_behind_two_dashes()
     {

@@ -8,16 +8,16 @@ using Shouldly;
 namespace KvStore.Tests.Simulation.Sites;
 
 /// <summary>Members that stay down lose their replicas, and take them back when they return.</summary>
-internal sealed class RepairTests
+internal sealed class RebuildTests
 {
     [Test]
     public void Five_nodes_survive_three_failures_in_turn_and_balance_themselves_afterwards()
     {
         using var scene = new SiteScene("-----");
         scene.Cluster.Crash(1);
-        scene.AwaitRepairOf("1");
+        scene.AwaitRebuildOf("1");
         scene.Cluster.Crash(2);
-        scene.AwaitRepairOf("1 2");
+        scene.AwaitRebuildOf("1 2");
         scene.Cluster.Crash(3);
         scene.Pass(5);
         scene.WriteAll();
@@ -33,8 +33,8 @@ internal sealed class RepairTests
         foreach (var node in (int[])[4, 5, 6]) scene.Cluster.Crash(node);
         scene.Pass(5);
         scene.Cluster.Running.ShouldAllBe(node => node.ReachesMostQuorums && !node.ReachesMajority);
-        scene.Change(new ChangeRequest.Repair([]));
-        scene.AwaitRepairOf("4 5 6");
+        scene.Change(new ChangeRequest.Rebuild([]));
+        scene.AwaitRebuildOf("4 5 6");
         scene.Cluster.Crash(1);
         scene.Cluster.Restart(1);
         scene.Await(() => scene.Cluster[1].Coordinator.ThisNode.Clock.IsAgreed);
@@ -63,9 +63,9 @@ internal sealed class RepairTests
         var cluster = scene.Cluster;
         var shared = scene.Topology.Partitions.Where(partition => cluster.WantedOf(partition).Count(node => node.Value <= 2) == 2).ToList();
         cluster.Crash(1);
-        scene.AwaitRepairOf("1");
+        scene.AwaitRebuildOf("1");
         cluster.Crash(2);
-        scene.AwaitRepairOf("1 2");
+        scene.AwaitRebuildOf("1 2");
         scene.WriteAll();
 
         foreach (var (stale, other) in from stale in (ushort[])[1, 2] from other in (ushort[])[3, 4, 5] select (new NodeId(stale), new NodeId(other)))
@@ -89,7 +89,7 @@ internal sealed class RepairTests
     }
 
     [Test]
-    public void A_zone_is_repaired_on_request_and_its_nodes_return_to_their_teams()
+    public void A_zone_is_rebuilt_on_request_and_its_nodes_return_to_their_teams()
     {
         using var scene = new SiteScene("abcabc");
         var pairs = PlacementRules.Pairs(scene.Topology.Wanted);
@@ -97,9 +97,9 @@ internal sealed class RepairTests
         scene.Cluster.Crash(4);
         scene.Pass(10);
         scene.Notes.ShouldHaveSingleItem().ShouldContain("a whole zone is down");
-        var reply = scene.Change(new ChangeRequest.Repair([]));
+        var reply = scene.Change(new ChangeRequest.Rebuild([]));
         (reply.Replicas, reply.Warnings[0]).ShouldBe((16U, "This includes the replicas of sim4."));
-        scene.AwaitRepairOf("1 4");
+        scene.AwaitRebuildOf("1 4");
         scene.Cluster.Crash(2);
         scene.WriteAll();
         foreach (var node in (int[])[1, 2, 4]) scene.Cluster.Restart(node);
@@ -108,7 +108,7 @@ internal sealed class RepairTests
     }
 
     [Test]
-    public void No_repair_begins_that_would_fill_a_disk()
+    public void No_rebuild_begins_that_would_fill_a_disk()
     {
         using var scene = new SiteScene("----");
         var cluster = scene.Cluster;
@@ -122,9 +122,9 @@ internal sealed class RepairTests
         cluster.Crash(4);
         scene.Pass(15);
         scene.Absent.ShouldBe("");
-        scene.Notes.ShouldHaveSingleItem().ShouldStartWith("No automatic repair begins, because sim2 would receive");
+        scene.Notes.ShouldHaveSingleItem().ShouldStartWith("No automatic rebuild begins, because sim2 would receive");
         disk.CapacityBytes = long.MaxValue;
-        scene.AwaitRepairOf("4");
+        scene.AwaitRebuildOf("4");
     }
 
     [Test]
@@ -132,7 +132,7 @@ internal sealed class RepairTests
     {
         using var scene = new SiteScene("----");
         scene.Cluster.Crash(4);
-        scene.AwaitRepairOf("4");
+        scene.AwaitRebuildOf("4");
         scene.Cluster.ClockOf(4).WallOffsetMs = 3_600_000;
         scene.Cluster.Restart(4);
         scene.Pass(20);
@@ -147,7 +147,7 @@ internal sealed class RepairTests
     {
         using var scene = new SiteScene("aabb");
         scene.Cluster.Crash(4);
-        scene.AwaitRepairOf("4");
+        scene.AwaitRebuildOf("4");
         scene.Change(new ChangeRequest.Rearrange { Zones = [("sim4", "c")] });
         scene.Cluster.MarkStateLost(4);
         scene.Cluster.Restart(4);

@@ -1,6 +1,6 @@
 using KvStore.Core.Primitives;
 
-namespace KvStore.Core.Node.Cluster.Health;
+namespace KvStore.Core.Node.Cluster.Rebuilds;
 
 /// <summary>
 /// Measures how long members have been down for the whole cluster. It counts from the last contact of any live member, because this node's own link may have
@@ -19,10 +19,10 @@ internal sealed class DowntimeTracker
     /// between calls.
     /// </summary>
     /// <param name="down">The members whose heartbeats no node receives.</param>
-    /// <param name="isOutage">Whether so many are down that no repair may begin. That time does not count.</param>
+    /// <param name="isOutage">Whether so many are down that no rebuild may begin. That time does not count.</param>
     /// <param name="longOutageMs">
     /// After such an outage, all timers start again, because hosts boot minutes apart. If short ones did that too, a node
-    /// in a crash loop would prevent the repair of a dead one for ever.
+    /// in a crash loop would prevent the rebuild of a dead one for ever.
     /// </param>
     /// <param name="nowMs">The time since boot.</param>
     public Dictionary<NodeId, ulong> Update(IEnumerable<NodeId> down, bool isOutage, long longOutageMs, long nowMs)

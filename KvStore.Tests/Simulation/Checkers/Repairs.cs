@@ -3,14 +3,14 @@ using System.Text.RegularExpressions;
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
-/// Finds in the nodes' logs the replicas that were rebuilt from snapshots. It is for clusters in which no replica is new, or so far behind that it needs a
+/// Finds in the nodes' logs the replicas that were repaired from snapshots. It is for clusters in which no replica is new, or so far behind that it needs a
 /// snapshot.
 /// </summary>
-internal static partial class Rebuilds
+internal static partial class Repairs
 {
     /// <summary>
-    /// The rebuilds of replicas that had not said before that they need one. A replica says so when it halts, and when it cannot read some of its records.
-    /// One rebuild settles everything that it has said.
+    /// The repairs of replicas that had not said before that they need one. A replica says so when it halts, and when it cannot read some of its records.
+    /// One repair settles everything that it has said.
     /// </summary>
     public static List<string> WithoutReason(IEnumerable<string> timeline)
     {
@@ -20,7 +20,7 @@ internal static partial class Rebuilds
         {
             if (Event().Match(line) is not { Success: true } match) continue;
             var replica = (match.Groups["node"].Value, match.Groups["partition"].Value);
-            if (!match.Groups["rebuilt"].Success) waiting.Add(replica);
+            if (!match.Groups["repaired"].Success) waiting.Add(replica);
             else if (!waiting.Remove(replica)) unwanted.Add(line);
         }
 
@@ -28,6 +28,6 @@ internal static partial class Rebuilds
     }
 
     [GeneratedRegex(@"^\d+ ms (?<node>n\d+) (WARN )?partition (?<partition>\d+): "
-        + @"(halted .* until it is rebuilt:|waits to be rebuilt|(?<rebuilt>installed a snapshot))")]
+        + @"(halted .* until it is repaired:|waits to be repaired|(?<repaired>installed a snapshot))")]
     private static partial Regex Event();
 }

@@ -1,18 +1,18 @@
 using System.Collections.Concurrent;
+using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Admin;
+namespace KvStore.Core.Node.Cluster.Rebuilds;
 
 /// <summary>
 /// Gives the <see cref="DeadNodePolicy"/> its inputs, and publishes what it will do next. Whether the disks have space
 /// shows only when a change is placed, which takes too long for the heartbeat thread. So this remembers the refusals.
 /// </summary>
-internal sealed class RepairController(Coordinator coordinator, HealthReporter health)
+internal sealed class RebuildController(NodeContext context, Heartbeats heartbeats, HealthReporter health)
 {
     private const long RetryRefusedNs = 10 * NodeServices.SecondNs;
     private const int CompactAgainSeconds = 600;
@@ -29,18 +29,16 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
     private Dictionary<NodeId, ulong> _away = [];
     private int _refusedSeconds;
 
-    private NodeContext Context => coordinator.ThisNode;
-
     /// <summary>Every node calls this once a second, because it may be the next one to decide.</summary>
     public void Observe(bool decides)
     {
-        var peers = coordinator.Heartbeats.Peers.ToList();
+        var peers = heartbeats.Peers.ToList();
         var down = peers.Where(peer => !peer.Alive && !peers.Exists(other => other.Alive && other.SeesAlive(peer.Id)))
             .Select(peer => peer.Id).ToList();
-        var topology = Context.Topology;
+        var topology = context.Topology;
         _away = _downtimes.Update(
-            down, DeadNodePolicy.IsOutage(topology, down), Context.DeadNodeTimeoutMs / LongOutageDivisor,
-            Context.NowNs / 1_000_000);
+            down, DeadNodePolicy.IsOutage(topology, down), context.DeadNodeTimeoutMs / LongOutageDivisor,
+            context.NowNs / 1_000_000);
         foreach (var (name, refusal) in _refused)
         {
             var waits = topology.Members.Any(member => member.Name == name
@@ -48,16 +46,16 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
             if (!waits || !decides || topology.IsPaused) _refused.TryRemove(name, out _);
         }
 
-        if (!decides) health.RepairNotes = [];
+        if (!decides) health.RebuildNotes = [];
         CompactWhileRefused();
     }
 
     /// <summary>Returns the next change, or null.</summary>
     public ChangeRequest? Next(Topology topology, ClusterView view)
     {
-        var timeoutMs = (ulong)Context.DeadNodeTimeoutMs;
+        var timeoutMs = (ulong)context.DeadNodeTimeoutMs;
         view = view with { HealthyMs = topology.Members.ToDictionary(member => member.Id, HealthyMsOf) };
-        health.RepairNotes =
+        health.RebuildNotes =
         [
             .. DeadNodePolicy.Notes(topology, view, _away, timeoutMs).Select(note =>
                 _refused.TryGetValue(topology.NameOf(new NodeId(note.Node)), out var refusal)
@@ -69,16 +67,31 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
         // A refused member is tried again with each one that becomes ready, because together they have smaller shares.
         if (change is ChangeRequest.Return back && back.Nodes.All(WaitsForRetry))
             change = DeadNodePolicy.Next(topology, view with { HealthyMs = new Dictionary<NodeId, ulong>() }, _away, timeoutMs);
-        return change is ChangeRequest.Repair repair && repair.Nodes.All(WaitsForRetry) ? null : change;
+        return change is ChangeRequest.Rebuild rebuild && rebuild.Nodes.All(WaitsForRetry) ? null : change;
     }
 
-    /// <summary>Returns the receiver for the answer to a change. Null if the change is neither a repair nor a return.</summary>
-    public IReplySink? SinkFor(ChangeRequest change) => change switch
+    /// <summary>Remembers that a rebuild or a return was refused for a lack of space. Any thread.</summary>
+    public void OnDiskFull(ChangeRequest change, string reason)
     {
-        ChangeRequest.Repair repair => new RefusalSink(this, repair.Nodes, isReturn: false),
-        ChangeRequest.Return back => new RefusalSink(this, back.Nodes, isReturn: true),
-        _ => null,
-    };
+        if (change is ChangeRequest.Rebuild rebuild)
+        {
+            var note = $"No automatic rebuild begins, because {reason}. Free some space there. "
+                + "To begin anyway: 'sudo kvctl cluster rebuild'.";
+            Refuse(rebuild.Nodes, isReturn: false, note);
+        }
+        else if (change is ChangeRequest.Return back)
+        {
+            var note = $"Its return is refused, because {reason}. Free some space there, or give it a larger disk. "
+                + "To copy as much as fits: 'sudo kvctl cluster rebalance'.";
+            Refuse(back.Nodes, isReturn: true, note);
+        }
+    }
+
+    private void Refuse(IReadOnlyList<string> names, bool isReturn, string note)
+    {
+        var refusal = new Refusal(isReturn, note, context.NowNs + RetryRefusedNs);
+        foreach (var name in names) _refused[name] = refusal;
+    }
 
     /// <summary>
     /// The size of a partition includes overwritten records, so a share may only seem too large. Memtables and level 0
@@ -88,34 +101,18 @@ internal sealed class RepairController(Coordinator coordinator, HealthReporter h
     {
         var isRefused = health.Health?.Members.Any(member => member.IsReturnRefused) == true;
         _refusedSeconds = isRefused ? (_refusedSeconds + 1) % CompactAgainSeconds : 0;
-        if (_refusedSeconds == 1) Context.Storage().RequestFlush();
-        if (_refusedSeconds == 1 + FlushSeconds) Context.Storage().ReclaimDeadData();
+        if (_refusedSeconds == 1) context.Storage().RequestFlush();
+        if (_refusedSeconds == 1 + FlushSeconds) context.Storage().ReclaimDeadData();
     }
 
-    private bool WaitsForRetry(string name) => _refused.TryGetValue(name, out var refusal) && Context.NowNs < refusal.RetryNs;
+    private bool WaitsForRetry(string name) => _refused.TryGetValue(name, out var refusal) && context.NowNs < refusal.RetryNs;
 
     private ulong HealthyMsOf(ClusterMember member)
     {
-        var heartbeats = coordinator.Heartbeats;
         if (heartbeats.ConditionOf(member.Id) != NodeCondition.None) return 0;
-        var ns = member.Id == Context.Self ? heartbeats.UpNs : heartbeats.Find(member.Id) is { Alive: true } peer ? Context.NowNs - peer.HealthySinceNs : 0;
+        var ns = member.Id == context.Self ? heartbeats.UpNs : heartbeats.Find(member.Id) is { Alive: true } peer ? context.NowNs - peer.HealthySinceNs : 0;
         return (ulong)Math.Max(0, ns / 1_000_000);
     }
 
     private sealed record Refusal(bool IsReturn, string Note, long RetryNs);
-
-    private sealed class RefusalSink(RepairController owner, IReadOnlyList<string> names, bool isReturn) : IReplySink
-    {
-        public void Reply(ulong requestId, in Answer answer)
-        {
-            if (answer.Type != FrameType.Error || answer.Error is not { Code: KvError.DiskFull } error) return;
-            var note = isReturn
-                ? $"Its return is refused, because {error.Message}. Free some space there, or give it a larger disk. "
-                    + "To copy as much as fits: 'sudo kvctl cluster rebalance'."
-                : $"No automatic repair begins, because {error.Message}. Free some space there. "
-                    + "To begin anyway: 'sudo kvctl cluster repair'.";
-            var refusal = new Refusal(isReturn, note, owner.Context.NowNs + RetryRefusedNs);
-            foreach (var name in names) owner._refused[name] = refusal;
-        }
-    }
 }
