@@ -14,7 +14,7 @@ internal static class AbsenceChange
     /// <param name="names">Empty for an operator's request, which concerns all members that are down.</param>
     public static ChangeResult Rebuild(Topology topology, IReadOnlyList<string> names, ClusterView view)
     {
-        RequireLevel(topology, FeatureLevel.Sites, "rebuilds that keep the member");
+        RequireLevel(topology, FeatureLevel.AbsentMembers, "rebuilds that keep the member");
         var dead = Chosen(topology, names).Where(member => member.TakesReplicas && !view.IsUp(member.Id)).ToList();
         if (dead.Count == 0)
         {

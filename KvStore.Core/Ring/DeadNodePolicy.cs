@@ -85,7 +85,7 @@ public static class DeadNodePolicy
         KeepsMembers(topology) ? "'sudo kvctl cluster rebuild'" : Spoken.And(dead.Select(Remedy.Leave));
 
     /// <summary>Whether the topology can record an absence. Otherwise a rebuild removes the member.</summary>
-    internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.Sites;
+    internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.AbsentMembers;
 
     /// <summary>Whether too few nodes are up, a network partition is suspected, or the topology has no quorum.</summary>
     internal static bool IsOutage(Topology topology, IReadOnlyCollection<NodeId> down)

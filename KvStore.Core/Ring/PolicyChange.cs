@@ -9,7 +9,7 @@ internal static class PolicyChange
     public static ChangeResult Enable(Topology topology, ChangeRequest.EnableHistory change)
     {
         Transition.RequireLevel(topology, FeatureLevel.Retention, "key histories");
-        if (change.Prefix.IsEmpty) Transition.RequireLevel(topology, FeatureLevel.Sites, "histories of all keys");
+        if (change.Prefix.IsEmpty) Transition.RequireLevel(topology, FeatureLevel.HistoryOfAllKeys, "histories of all keys");
         else if (change.IsManual) throw new ChangeRefusedException("a history of only manual changes covers all keys");
         var old = Array.Find(topology.Histories.All, policy => policy.HasPrefix(change.Prefix.Span));
         var policy = change.ResultAfter(old);

@@ -218,7 +218,7 @@ public sealed class Topology
     internal Topology WithJump(ClockJump report)
     {
         var jumps = Jumps.With(report);
-        if (jumps == Jumps || Level.Number < FeatureLevel.Sites) return this;
+        if (jumps == Jumps || Level.Number < FeatureLevel.ClockJumps) return this;
         var next = Next(Members);
         next._jumps = jumps;
         return next;

@@ -98,7 +98,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
             Id = 1,
             DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
             Principal = principal,
-            Author = IsManual ? principal.ManualAuthor("") : null,
+            Author = IsManual ? principal.ManualAuthor() : null,
             Client = connection.Address,
             Trace = trace,
         };

@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -47,9 +48,9 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// </summary>
     public virtual bool WritesArguments => false;
 
-    /// <summary>Returns the message of its writes, which may be empty. Null if they are no manual changes.</summary>
+    /// <summary>Returns whether its writes count as those of a person or of a program.</summary>
     /// <exception cref="UsageException">The message is too long.</exception>
-    public virtual string? ManualMessage(ParseResult parse) => null;
+    public virtual WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Program;
 
     /// <summary>Whether programs write their own state with it. That is no manual change, and no rollback undoes it.</summary>
     public virtual bool ServesPrograms => false;

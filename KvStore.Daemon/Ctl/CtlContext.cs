@@ -125,7 +125,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         Endpoints = settings.Endpoints,
         Credentials = settings.Credentials,
         Timeout = settings.Timeout,
-        ManualMessage = settings.ManualMessage,
+        Origin = settings.Origin,
         Name = $"kvctl {BuildInfo.Version}",
     };
 

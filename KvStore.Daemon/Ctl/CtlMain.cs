@@ -8,6 +8,7 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -63,8 +64,8 @@ internal static class CtlMain
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
-            var message = settings.IsProgram && command.ServesPrograms ? null : command.ManualMessage(parse);
-            settings = settings with { Child = child?.Checked(streams.Environment), ManualMessage = message };
+            var origin = settings.IsProgram && command.ServesPrograms ? WriteOrigin.Program : command.OriginOf(parse);
+            settings = settings with { Child = child?.Checked(streams.Environment), Origin = origin };
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);

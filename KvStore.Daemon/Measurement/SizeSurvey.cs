@@ -56,7 +56,7 @@ internal sealed class SizeSurvey
         }
 
         var first = separator is null ? new SizesRequest(0, prefix) : new(0, prefix) { Separator = separator };
-        if (first.HasOtherSeparator) level.RequireSupport(FeatureLevel.Sites, "other separators than /");
+        if (first.HasOtherSeparator) level.RequireSupport(FeatureLevel.SizeSeparators, "other separators than /");
         var survey = new SizeSurvey(prefix, limit, ask);
         foreach (var partition in KeyPartition.HasTag(prefix) ? [KeyPartition.Of(prefix, partitions)] : Enumerable.Range(0, partitions))
             await survey.EnqueueAsync(new Source { Next = first with { Partition = (ushort)partition } });

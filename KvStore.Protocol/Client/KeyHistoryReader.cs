@@ -53,5 +53,5 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
     }
 
     private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) =>
-        ask(request with { IncludesManual = IncludesManual && level.Number >= FeatureLevel.Sites });
+        ask(request with { IncludesManual = IncludesManual && level.Number >= FeatureLevel.ManualChanges });
 }

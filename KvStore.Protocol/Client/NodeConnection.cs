@@ -79,7 +79,7 @@ internal sealed class NodeConnection : IDisposable
             Name = options.Name,
             ClusterId = options.ClusterId,
             User = options.User,
-            ManualMessage = options.ManualMessage,
+            Origin = options.Origin,
             Features = compresses ? Features.AcceptsLz4 : default,
         };
         var startMs = Deadline.NowMs;

@@ -38,11 +38,13 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
 
     public static Author Unknown { get; } = new(AuthorKind.Unknown, "", "");
 
-    /// <summary>Whether the client says that a person makes the change. This grants no right. It needs feature level 4.</summary>
-    public bool IsManual => Message is not null;
+    /// <summary>A manual origin needs <see cref="FeatureLevel.ManualChanges"/>.</summary>
+    public WriteOrigin Origin { get; init; }
 
-    /// <summary>The note of a manual change, such as a commit id. It may be empty. Null for a program's change.</summary>
-    public string? Message { get; init; }
+    public bool IsManual => Origin.IsManual;
+
+    /// <inheritdoc cref="WriteOrigin.Message"/>
+    public string? Message => Origin.Message;
 
     /// <summary>The name of the token, or empty.</summary>
     public string TokenName => Kind == AuthorKind.Token ? Name : "";
@@ -63,7 +65,7 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         writer.UInt8((byte)((byte)Kind | (IsManual ? ManualFlag : 0)));
         writer.String(Name.Length > MaxChars ? Name[..MaxChars] : Name);
         writer.String(Host.Length > MaxChars ? Host[..MaxChars] : Host);
-        if (Message is not null) writer.String(Message);
+        if (Origin.IsManual) writer.String(Origin.Message);
     }
 
     public static Author Decode(ref WireReader reader)
@@ -71,16 +73,7 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         var kind = reader.ReadUInt8();
         return new((AuthorKind)(kind & ~ManualFlag), reader.ReadString(), reader.ReadString())
         {
-            Message = (kind & ManualFlag) == 0 ? null : reader.ReadString(),
+            Origin = (kind & ManualFlag) == 0 ? WriteOrigin.Program : WriteOrigin.Manual(reader.ReadString()),
         };
     }
-
-    /// <summary>Writes u8 1 = manual, and then the <see cref="Message"/> at the end of a frame or an element, where older releases ignore it.</summary>
-    public static void AppendMessage(ref WireWriter writer, string? message)
-    {
-        writer.Bool(message is not null);
-        if (message is not null) writer.String(message);
-    }
-
-    public static string? MessageAtEnd(ref WireReader reader) => reader.ReadBool() ? reader.ReadString() : null;
 }

@@ -21,8 +21,29 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings key histories, the trimming of etcd's, the owners of leases, the state of a restore, and backup tokens.</summary>
     internal const byte Retention = 3;
 
-    /// <summary>The level that brings preferred zones, teams, absent members, the clock's time in key histories, and clock jumps.</summary>
+    /// <summary>The level that brings preferred zones, teams, and changes of a member's zone.</summary>
     internal const byte Sites = 4;
+
+    /// <summary>The level that brings rebuilds after which the dead node stays a member.</summary>
+    internal const byte AbsentMembers = 4;
+
+    /// <summary>The level that brings the list of clock jumps in the topology.</summary>
+    internal const byte ClockJumps = 4;
+
+    /// <summary>The level that brings the wall-clock time of each change in a key history.</summary>
+    internal const byte HistoryClocks = 4;
+
+    /// <summary>The level that brings the <see cref="WriteOrigin"/> of each change in a key history.</summary>
+    internal const byte ManualChanges = 4;
+
+    /// <summary>The level that brings history policies with an empty prefix.</summary>
+    internal const byte HistoryOfAllKeys = 4;
+
+    /// <summary>The level that brings compressed parts of Raft snapshots.</summary>
+    internal const byte CompressedSnapshots = 4;
+
+    /// <summary>The level that brings other separators than / in a <see cref="SizesRequest"/>.</summary>
+    internal const byte SizeSeparators = 4;
 
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it

@@ -66,8 +66,8 @@ public sealed record Hello
     /// <summary>An operator's login user. A node believes it only from root at its local socket, or with the cluster's secret.</summary>
     internal string User { get; init; } = "";
 
-    /// <summary>The <see cref="Author.Message"/> of the connection's writes.</summary>
-    internal string? ManualMessage { get; init; }
+    /// <summary>Whether a program or a person makes the connection's writes.</summary>
+    internal WriteOrigin Origin { get; init; }
 
     public void Encode(IBufferWriter<byte> output)
     {
@@ -88,7 +88,7 @@ public sealed record Hello
         writer.UInt64(RecoveredLsn);
         writer.UInt8(FeatureLevel);
         writer.String(User);
-        Author.AppendMessage(ref writer, ManualMessage);
+        Origin.Encode(ref writer);
         writer.Complete();
     }
 
@@ -122,7 +122,7 @@ public sealed record Hello
             RecoveredLsn = reader.ReadUInt64(),
             FeatureLevel = reader.ReadUInt8(),
             User = reader.ReadString(),
-            ManualMessage = Author.MessageAtEnd(ref reader),
+            Origin = WriteOrigin.Decode(ref reader),
         };
     }
 }

@@ -6,6 +6,7 @@ using KvStore.Bench.Peers.Etcd;
 using KvStore.Bench.Processes;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Bench.Peers.Kvd;
 
@@ -108,7 +109,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     /// <summary>A new client whose writes are manual changes, like those of `kvctl put`.</summary>
     public Task<KvClient> ConnectManualAsync(CancellationToken cancellation) =>
-        KvClient.ConnectAsync(ClientOptions with { ManualMessage = "" }, cancellation);
+        KvClient.ConnectAsync(ClientOptions with { Origin = WriteOrigin.Manual() }, cancellation);
 
     /// <summary>The authority that has issued the certificates of the nodes' listeners.</summary>
     public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>

@@ -48,8 +48,8 @@ public sealed record Principal(Identity Identity, string Origin, AccessToken? To
     };
 
     /// <summary>Returns the author of a change that the caller calls manual. A message that is too long is left out.</summary>
-    internal Author ManualAuthor(string message) => (Author ?? Author.Unknown) with
+    internal Author ManualAuthor(string message = "") => (Author ?? Author.Unknown) with
     {
-        Message = Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : "",
+        Origin = WriteOrigin.Manual(Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : ""),
     };
 }

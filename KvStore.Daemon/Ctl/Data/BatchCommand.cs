@@ -35,7 +35,7 @@ internal sealed class BatchCommand : CtlCommand
 
     public override bool ServesPrograms => true;
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

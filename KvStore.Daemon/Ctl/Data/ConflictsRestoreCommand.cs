@@ -11,7 +11,7 @@ internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "re
 {
     public override string Details => "Fails with status 4 if the key has changed since the conflict.";
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     protected override async Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
     {

@@ -31,7 +31,7 @@ internal sealed class DeleteCommand : CtlCommand
 
     public override bool ServesPrograms => true;
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

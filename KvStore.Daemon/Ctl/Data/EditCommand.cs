@@ -35,7 +35,7 @@ internal sealed class EditCommand : CtlCommand
         "It runs VISUAL, EDITOR or vi. The record keeps its expiry, and the presence or absence of a final line feed. "
         + "If the key changes meanwhile, or the write fails, your text stays in a private file.";
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

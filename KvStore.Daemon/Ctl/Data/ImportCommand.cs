@@ -57,9 +57,11 @@ internal sealed class ImportCommand : CtlCommand
     public override bool ServesPrograms => true;
 
     /// <summary>A small file is mostly configuration. A bulk load would push everything else out of the history.</summary>
-    public override string? ManualMessage(ParseResult parse) =>
+    public override WriteOrigin OriginOf(ParseResult parse) =>
         parse.GetRequiredValue(_source) is not "-" and var path
-        && new FileInfo(SnapshotPath.Of(path)) is { Exists: true, Length: > 0 and <= MaxManualBytes } ? "" : null;
+        && new FileInfo(SnapshotPath.Of(path)) is { Exists: true, Length: > 0 and <= MaxManualBytes }
+            ? WriteOrigin.Manual()
+            : WriteOrigin.Program;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -106,7 +108,7 @@ internal sealed class ImportCommand : CtlCommand
         await Confirmation.WarnAsync(context, doubt, asks: true);
         if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
             context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
-        if (replaces && context.Settings.ManualMessage is null && context.Streams.ErrorIsTerminal)
+        if (replaces && !context.Settings.Origin.IsManual && context.Streams.ErrorIsTerminal)
         {
             context.Say($"kvctl: the history of manual changes does not record a pipe, or a file above {MaxManualBytes >> 10} KiB. "
                 + "Without a history of the prefix, only a backup can undo this import");

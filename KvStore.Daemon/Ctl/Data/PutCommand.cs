@@ -40,7 +40,7 @@ internal sealed class PutCommand : CtlCommand
 
     public override bool ServesPrograms => true;
 
-    public override string ManualMessage(ParseResult parse) => "";
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -44,10 +44,10 @@ internal sealed class SyncCommand : CtlCommand
         "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
         + "It skips .git, and leaves records with a lease alone.";
 
-    public override string ManualMessage(ParseResult parse)
+    public override WriteOrigin OriginOf(ParseResult parse)
     {
         var message = parse.GetValue(_message) ?? "";
-        return Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message
+        return Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? WriteOrigin.Manual(message)
             : throw new UsageException($"--message has at most {Author.MaxMessageBytes} bytes: shorten it");
     }
 

@@ -35,7 +35,7 @@ internal sealed class RollbackCommand : CtlCommand
         + "overwrites no key that changes meanwhile. It leaves a key whose old record has expired, or that has a lease, and then fails. "
         + "A rollback is a change itself, so a second one without --to undoes the first.";
 
-    public override string ManualMessage(ParseResult parse) => RollbackPlan.Message;
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual(RollbackPlan.Message);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

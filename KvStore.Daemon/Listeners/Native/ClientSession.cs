@@ -65,8 +65,8 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         Close,
     }
 
-    /// <inheritdoc cref="Hello.ManualMessage"/>
-    public string? ManualMessage { get; init; }
+    /// <inheritdoc cref="Hello.Origin"/>
+    public WriteOrigin Origin { get; init; }
 
     public Login Login { get; }
 
@@ -263,7 +263,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Id = frame.RequestId,
             DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
             Principal = principal,
-            Author = ManualMessage is null ? null : principal.ManualAuthor(ManualMessage),
+            Author = Origin.IsManual ? principal.ManualAuthor(Origin.Message) : null,
             Client = _address,
             Trace = frame.Trace,
         };

@@ -26,7 +26,7 @@ internal static class MessageTargets
         ["KeyHistoryReply"] =
             [
                 "KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "RecordedChange.DecodeStored",
-                "Author.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode",
+                "Author.Decode", "WriteOrigin.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode",
             ],
         ["Sizes"] = ["SizesRequest.Decode"],
         ["SizesReply"] = ["SizesReply.Decode", "SizeRow.Decode"],

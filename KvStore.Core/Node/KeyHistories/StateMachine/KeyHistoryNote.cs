@@ -22,8 +22,8 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static KeyHistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
-        ClockMs = node.Topology.Level.Number < FeatureLevel.Sites ? 0 : Math.Max(1, node.Clock.WallMs),
-        IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.Sites
+        ClockMs = node.Topology.Level.Number < FeatureLevel.HistoryClocks ? 0 : Math.Max(1, node.Clock.WallMs),
+        IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.HistoryClocks
             && !(node.Clock.IsAgreed && node.Clock.IsKnown),
     };
 

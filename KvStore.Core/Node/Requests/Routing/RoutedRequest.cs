@@ -140,7 +140,7 @@ internal abstract class RoutedRequest
     protected Author? Author => !NeedsAuthor ? null : Coordinator.ThisNode.Topology.Level.Number switch
     {
         < FeatureLevel.Retention => null,
-        < FeatureLevel.Sites when _author is { IsManual: true } => _author with { Message = null },
+        < FeatureLevel.ManualChanges when _author is { IsManual: true } => _author with { Origin = WriteOrigin.Program },
         _ => _author,
     };
 

@@ -20,7 +20,7 @@ internal sealed class SimGateway : IAsyncDisposable
         Author? author = null;
         _node.On(FrameType.Hello, body => Locked(() =>
         {
-            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { Message = Hello.Decode(body).ManualMessage };
+            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { Origin = Hello.Decode(body).Origin };
             return ScriptedReply.Of(FrameType.HelloAck, new HelloAck
             {
                 Node = 1,

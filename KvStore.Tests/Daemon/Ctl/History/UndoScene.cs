@@ -58,7 +58,7 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         var body = new ByteBuffer();
         WriteRequest.Encode(body, mode, operations);
-        return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: new(AuthorKind.Token, "person", "host") { Message = "" });
+        return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: new(AuthorKind.Token, "person", "host") { Origin = WriteOrigin.Manual() });
     }
 
     public void Wait(long ms) => Cluster.World.RunFor(ms * 1_000_000);
