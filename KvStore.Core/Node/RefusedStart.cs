@@ -12,8 +12,8 @@ namespace KvStore.Core.Node;
 /// <param name="message">A sentence without the full stop, for the operator.</param>
 public sealed class DivergedLogException(string message) : Exception(message)
 {
-    internal static DivergedLogException OfWitness(IEnumerable<string> rolledBack) => new(
-        $"{Spoken.And(rolledBack)} ran on an old copy of the data directory while this node was away, so only this node may have some acknowledged writes. "
+    internal static DivergedLogException OfWitness(IEnumerable<string> names) => new(
+        $"{Spoken.And(names)} ran on an old copy of the data directory while this node was away, so only this node may have some acknowledged writes. "
         + "Read 'Diverged logs' in docs/operations.md");
 }
 

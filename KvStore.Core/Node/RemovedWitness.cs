@@ -8,8 +8,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node;
 
 /// <summary>
-/// The starts that a removed member has admitted. It gets no more peer connections, but it may be the only node that can prove a rollback, and the only one
-/// with the writes that the rollback lost (see <see cref="OldCopyDetector"/>).
+/// The starts that a removed member has admitted. It gets no more peer connections, but it may be the only node that can prove an old copy, and the only one
+/// with the writes that the copy lacks (see <see cref="OldCopyDetector"/>).
 /// </summary>
 public sealed class RemovedWitness
 {
@@ -37,6 +37,6 @@ public sealed class RemovedWitness
     public string? ReasonToKeepData(ReadOnlySpan<byte> answer)
     {
         var merged = _history.Merge(KnownStarts.Decode(answer).Starts);
-        return _history.IsWitnessOf(merged) ? DivergedLogException.OfWitness(merged.RolledBack).Message : null;
+        return _history.IsWitnessOf(merged) ? DivergedLogException.OfWitness(merged.OnOldCopies).Message : null;
     }
 }

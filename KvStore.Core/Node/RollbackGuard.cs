@@ -9,22 +9,22 @@ namespace KvStore.Core.Node;
 /// <param name="fatal">Takes the node out, a moment after it has stopped taking frames.</param>
 public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerListener
 {
-    private readonly OldCopyDetector _rollbacks = node.Coordinator.Health.Rollbacks;
+    private readonly OldCopyDetector _oldCopies = node.Coordinator.Health.OldCopies;
 
     public Lsn Recovered => node.Recovered;
 
-    public string? RefusalOf(NodeId peer, ulong boot, Lsn recovered) => _rollbacks.RefusalOf(peer, boot, recovered);
+    public string? RefusalOf(NodeId peer, ulong boot, Lsn recovered) => _oldCopies.RefusalOf(peer, boot, recovered);
 
     public void OnPeerLane(NodeId peer, PeerLane lane, bool up)
     {
-        if (up) _rollbacks.SendTo(peer, lane);
+        if (up) _oldCopies.SendTo(peer, lane);
         node.OnPeerLane(peer, lane, up);
     }
 
     public void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
-        if (type == PeerFrame.Starts) _rollbacks.Receive(body, node.ReachesMajority, Quarantine);
-        else if (!_rollbacks.IsQuarantined) node.OnPeerFrame(from, type, requestId, body);
+        if (type == PeerFrame.Starts) _oldCopies.Receive(body, node.ReachesMajority, Quarantine);
+        else if (!_oldCopies.IsQuarantined) node.OnPeerFrame(from, type, requestId, body);
     }
 
     public void OnPeerGoodbye(NodeId peer) => node.OnPeerGoodbye(peer);
@@ -33,5 +33,5 @@ public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerL
 
     public void OnRefused(KvError reason, string message) => node.OnRefused(reason, message);
 
-    private void Quarantine() => fatal(DivergedLogException.OfWitness(_rollbacks.RolledBack));
+    private void Quarantine() => fatal(DivergedLogException.OfWitness(_oldCopies.OnOldCopies));
 }

@@ -236,7 +236,7 @@ public sealed class ClusterHealth
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
         ? $"most nodes have no data or a different cluster key than {alone}, so {alone} cannot report their health"
-        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Gaps()}{Expiring()}{Moving()}{NearLimit()}";
+        : $"{OldCopies()}{MemberSummary()}; {Consequence()}{Gaps()}{Expiring()}{Moving()}{NearLimit()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell) && !MayLackReplicas;
@@ -288,7 +288,7 @@ public sealed class ClusterHealth
         return string.Join(", ", Members.All(member => member.IsWell) ? said.Prepend($"all {Members.Count} nodes are up") : said);
     }
 
-    private string Rollback() => RolledBack.Count == 0 ? "" : $"{OldCopy.Rollback(RolledBack)}; ";
+    private string OldCopies() => RolledBack.Count == 0 ? "" : $"{OldCopy.Rollback(RolledBack)}; ";
 
     private string Gaps() => string.Concat(ZoneGaps.Select(gap => $"; {gap.Clause(Topology.PartitionCount)}"));
 

@@ -21,7 +21,7 @@ public sealed class DiskImageTests
         using var cluster = new SimCluster(1).Led(Second);
         var (peer, boot) = (cluster[1].Self, cluster[1].Identity.Boot + ((ulong)laterStarts << 32) + 1);
         var known = new Core.Primitives.Lsn(cluster[2].Report().Peers.Single(view => view.Node == 1).DurableLsn);
-        (cluster[2].Coordinator.Health.Rollbacks.RefusalOf(peer, boot, known) is not null).ShouldBe(isRefused);
+        (cluster[2].Coordinator.Health.OldCopies.RefusalOf(peer, boot, known) is not null).ShouldBe(isRefused);
     }
 
     [Test]
@@ -87,7 +87,7 @@ public sealed class DiskImageTests
 
     /// <summary>No node has the proof before the forced recovery. Each of n2 and n3 has half of it, and they meet with new ids.</summary>
     [Test]
-    public void A_rollback_that_is_proved_after_a_forced_recovery_is_reported_and_quarantines_no_node()
+    public void An_old_copy_that_is_proved_after_a_forced_recovery_is_reported_and_quarantines_no_node()
     {
         var failures = new List<(int Node, Exception Cause)>();
         using var cluster = Diverged(1, failures);

@@ -174,7 +174,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
-              summary: A node of kvd ran on an outdated copy of its data
+              summary: A node of kvd ran on an old copy of its data
               action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
       - eval_time: 40m
         alertname: KvdOldCopy

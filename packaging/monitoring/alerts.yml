@@ -103,7 +103,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "A node of {{ $labels.job }} ran on an outdated copy of its data"
+          summary: "A node of {{ $labels.job }} ran on an old copy of its data"
           action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
 
       - alert: KvdExpiresLate

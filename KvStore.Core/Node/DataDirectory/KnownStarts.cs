@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// <param name="Name">The member's name. It outlives the member, which gets another number when it rejoins. Empty if it is not known.</param>
 /// <param name="Recovered">The last LSN that the start found in its WAL.</param>
 /// <param name="Durable">The greatest LSN that it has reported as durable.</param>
-/// <param name="Acknowledged">What <paramref name="Durable"/> was when an operator last acknowledged a rollback of this member.</param>
+/// <param name="Acknowledged">What <paramref name="Durable"/> was when an operator last acknowledged an old copy of this member.</param>
 internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Boot, Lsn Recovered, Lsn Durable, Lsn Acknowledged = default)
 {
     public ulong Number => NodeIdentity.StartsOf(Boot);
@@ -18,7 +18,7 @@ internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Bo
     /// Whether this start lacked what another one had made durable. A start finds everything that earlier starts have synced, and no two starts have the
     /// same number, unless one of them ran on a stale clone.
     /// </summary>
-    public bool RolledBack(AdmittedStart other) =>
+    public bool LostWritesOf(AdmittedStart other) =>
         Node == other.Node && Boot != other.Boot && Number >= other.Number && Recovered < other.Durable && IsUnacknowledged && other.IsUnacknowledged;
 
     private bool IsUnacknowledged => Durable > Acknowledged;
@@ -39,18 +39,18 @@ internal sealed class KnownStarts
     private KnownStarts(ImmutableArray<AdmittedStart> starts)
     {
         Starts = starts;
-        Rollbacks = [.. from node in starts.GroupBy(start => start.Node) from late in node from lost in node where late.RolledBack(lost) select (late, lost)];
+        OldCopies = [.. from node in starts.GroupBy(start => start.Node) from late in node from lost in node where late.LostWritesOf(lost) select (late, lost)];
     }
 
     /// <summary>By node, and then the newest first.</summary>
     public ImmutableArray<AdmittedStart> Starts { get; }
 
     /// <summary>The proofs that no operator has acknowledged: a start, and the one whose state it lacked.</summary>
-    public ImmutableArray<(AdmittedStart Late, AdmittedStart Lost)> Rollbacks { get; }
+    public ImmutableArray<(AdmittedStart Late, AdmittedStart Lost)> OldCopies { get; }
 
-    /// <summary>The names of the members in <see cref="Rollbacks"/>.</summary>
-    public IReadOnlyList<string> RolledBack =>
-        [.. Rollbacks.Select(proof => FirstName([proof.Late, proof.Lost]) is { Length: > 0 } name ? name : $"node {proof.Late.Node.Value}").Distinct()];
+    /// <summary>The names of the members in <see cref="OldCopies"/>.</summary>
+    public IReadOnlyList<string> OnOldCopies =>
+        [.. OldCopies.Select(proof => FirstName([proof.Late, proof.Lost]) is { Length: > 0 } name ? name : $"node {proof.Late.Node.Value}").Distinct()];
 
     public KnownStarts Merge(IEnumerable<AdmittedStart> others) => new(
     [
@@ -63,7 +63,7 @@ internal sealed class KnownStarts
     /// <summary>Drops old starts, and those of members that left long ago. Proofs stay until they are acknowledged.</summary>
     public KnownStarts Trim(Func<NodeId, bool> isMember)
     {
-        var proofs = Rollbacks.SelectMany(proof => (AdmittedStart[])[proof.Late, proof.Lost]).ToHashSet();
+        var proofs = OldCopies.SelectMany(proof => (AdmittedStart[])[proof.Late, proof.Lost]).ToHashSet();
         var ancient = Starts.Select(start => start.Node).Distinct().Where(node => !isMember(node)).SkipLast(FormerMembers).ToHashSet();
         ImmutableArray<AdmittedStart> kept =
         [
@@ -73,22 +73,22 @@ internal sealed class KnownStarts
         return kept.Length == Starts.Length ? this : new KnownStarts(kept);
     }
 
-    /// <summary>Ends all present proofs. A start that still runs counts again as soon as it writes more, so a later rollback is found.</summary>
+    /// <summary>Ends all present proofs. A start that still runs counts again as soon as it writes more, so a later old copy is found.</summary>
     public KnownStarts Acknowledge()
     {
-        var nodes = Rollbacks.Select(proof => proof.Late.Node).ToHashSet();
+        var nodes = OldCopies.Select(proof => proof.Late.Node).ToHashSet();
         return new KnownStarts([.. Starts.Select(start => nodes.Contains(start.Node) ? start with { Acknowledged = start.Durable } : start)]);
     }
 
     /// <summary>
-    /// Whether the node that had this history is a witness of a rollback in a merged one: it knew the state that was lost, and not the start that lacked it.
+    /// Whether the node that had this history is a witness of an old copy in a merged one: it knew the state that was lost, and not the start that lacked it.
     /// So it may hold writes that the others do not have.
     /// </summary>
-    public bool IsWitnessOf(KnownStarts merged) => merged.Rollbacks.Any(
-        proof => !Starts.Any(own => own.Node == proof.Late.Node && own.Boot == proof.Late.Boot) && Starts.Any(proof.Late.RolledBack));
+    public bool IsWitnessOf(KnownStarts merged) => merged.OldCopies.Any(
+        proof => !Starts.Any(own => own.Node == proof.Late.Node && own.Boot == proof.Late.Boot) && Starts.Any(proof.Late.LostWritesOf));
 
     /// <summary>Whether another history differs by more than the progress of running starts.</summary>
-    public bool DiffersFrom(KnownStarts other) => Rollbacks.Length != other.Rollbacks.Length
+    public bool DiffersFrom(KnownStarts other) => OldCopies.Length != other.OldCopies.Length
         || !Starts.Select(start => start with { Durable = default }).SequenceEqual(other.Starts.Select(start => start with { Durable = default }));
 
     public void Encode(IBufferWriter<byte> output)

@@ -7,9 +7,9 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.DataDirectory;
 
-/// <summary>What the rollback detector keeps across restarts.</summary>
+/// <summary>What the detector of old copies keeps across restarts.</summary>
 /// <remarks>File <c>starts</c>, little-endian: 8 bytes "KVDSTART", u16 witness, the <see cref="KnownStarts"/>, u64 XXH3-64 of all before.</remarks>
-/// <param name="Witness">This node's number while it keeps its data away from the others because of a rollback. Otherwise none.</param>
+/// <param name="Witness">This node's number while it keeps its data away from the others because of an old copy. Otherwise none.</param>
 internal sealed record StartsFile(KnownStarts History, NodeId Witness)
 {
     public const string FileName = "starts";

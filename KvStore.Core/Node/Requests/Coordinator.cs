@@ -70,10 +70,10 @@ public sealed class Coordinator
     public void AwaitAdmission(string reason) => Health.AdmissionBlockedReason = reason;
 
     /// <inheritdoc cref="OldCopyDetector.Acknowledge"/>
-    public IReadOnlyList<string> AcknowledgeRollbacks() => Health.Rollbacks.Acknowledge();
+    public IReadOnlyList<string> AcknowledgeRollbacks() => Health.OldCopies.Acknowledge();
 
     /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="OldCopyDetector.Compare"/>.</summary>
-    public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Health.Rollbacks.Compare(body).Encode;
+    public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Health.OldCopies.Compare(body).Encode;
 
     internal Forwarder Forwarder { get; }
 

@@ -9,15 +9,16 @@ internal sealed class AcceptCommand(AcceptedRisk risk, string name, string descr
 {
     public static AcceptCommand Admit() => new(AcceptedRisk.Clone, "admit", "force the local node to use its cloned data", "sudo kvctl node admit");
 
-    public static AcceptCommand Acknowledge() =>
-        new(AcceptedRisk.Rollback, "acknowledge", "clear the rollback alarm", "sudo kvctl cluster acknowledge");
+    public static AcceptCommand Acknowledge() => new(
+        AcceptedRisk.Rollback, "acknowledge", "clear the report that a node ran on an old copy",
+        "sudo kvctl cluster acknowledge");
 
     public override string Details => risk == AcceptedRisk.Clone
         ? "A node that starts on a cloned (file-by-file copied) data directory waits until the other members have checked it. While one of them is down, "
             + "this command lets the node take part anyway. Use it only if the original directory has not been used since it was copied, "
-            + "or if the missing member is permanently lost: an outdated clone can lose acknowledged writes."
-        : "The cluster reports a node that ran on an outdated copy of its data, such as a restored VM image, because acknowledged writes may be missing. "
-            + "This command clears the alarm. It does not restore any writes.";
+            + "or if the missing member is permanently lost: an old clone can lose acknowledged writes."
+        : "The cluster reports a node that ran on an old copy of its data, such as a restored VM image, because acknowledged writes may be missing. "
+            + "This command clears that report. It does not restore any writes.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 

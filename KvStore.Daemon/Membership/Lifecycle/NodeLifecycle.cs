@@ -413,12 +413,12 @@ internal sealed class NodeLifecycle : IDisposable
 
         await CloseAsync();
         var version = await _oldWals.HandOverAllAsync(Cluster!);
-        var rollback = await _oldWals.FindRollbackAsync(Self, Cluster!);
+        var oldCopy = await _oldWals.FindOldCopyAsync(Self, Cluster!);
         lock (_changing)
         {
             // An operator may have forced a recovery meanwhile.
             if (State != LifecycleState.Retiring) return;
-            if (rollback is not null) Quarantine(LifecycleState.Diverged, rollback);
+            if (oldCopy is not null) Quarantine(LifecycleState.Diverged, oldCopy);
             else if (Math.Max(version, Cluster!.Topology.Version) <= TopologyReply.VersionsPerRescue) _platform.Fatal(removed);
             else
             {

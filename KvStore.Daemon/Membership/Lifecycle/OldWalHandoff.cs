@@ -75,7 +75,7 @@ internal sealed class OldWalHandoff : IDisposable
     /// has answered.
     /// </summary>
     /// <exception cref="OperationCanceledException">The object was disposed.</exception>
-    public async Task<string?> FindRollbackAsync(NodeId self, ClusterFile cluster)
+    public async Task<string?> FindOldCopyAsync(NodeId self, ClusterFile cluster)
     {
         for (; ; await _platform.DelayAsync(s_retryInterval, _stop.Token))
         {

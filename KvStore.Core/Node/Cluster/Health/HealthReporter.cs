@@ -69,7 +69,7 @@ internal sealed class HealthReporter(
     /// <summary>The median of the members' clocks, since the Unix epoch. Any thread.</summary>
     public long WallMs => context.Clock.WallMs;
 
-    public OldCopyDetector Rollbacks { get; } = new(context, watermarks);
+    public OldCopyDetector OldCopies { get; } = new(context, watermarks);
 
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
     public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
@@ -84,7 +84,7 @@ internal sealed class HealthReporter(
     public void Register(NodeServices services)
     {
         services.EveryHeartbeat(Refresh);
-        services.EveryHeartbeat(Rollbacks.Tick);
+        services.EveryHeartbeat(OldCopies.Tick);
         services.Every(NodeServices.SecondNs, () => Evaluate(SendReport([.. heartbeats.Peers.Where(peer => peer.Alive)])));
         services.EveryHeartbeat(ReportEarly);
         services.Handle([PeerFrame.Status], (from, _, _, body) => Receive(from, body));
@@ -103,7 +103,7 @@ internal sealed class HealthReporter(
             Node = context.Self.Value,
             State = blockedReason.Length > 0 ? NodeState.Cloned : context.Leaving ? NodeState.Draining : HasCaughtUp ? NodeState.Up : NodeState.Starting,
             Standstill = blockedReason,
-            RolledBack = Rollbacks.RolledBack,
+            RolledBack = OldCopies.OnOldCopies,
             ClusterId = topology.ClusterId,
             TopologyVersion = now.TopologyVersion,
             Incarnation = identity.Incarnation,

@@ -33,8 +33,8 @@ internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks waterm
     private IReadOnlyList<string> _logged = [];
     private long _nextCheckNs;
 
-    /// <summary>The names of the members whose rollback no operator has acknowledged.</summary>
-    public IReadOnlyList<string> RolledBack => _state.History.RolledBack;
+    /// <summary>The names of the members whose old copy no operator has acknowledged.</summary>
+    public IReadOnlyList<string> OnOldCopies => _state.History.OnOldCopies;
 
     /// <summary>Whether this node must not take any frame of another member.</summary>
     public bool IsQuarantined => _isQuarantined;
@@ -90,7 +90,7 @@ internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks waterm
         return _state.History;
     }
 
-    /// <summary>An operator has dealt with the rollbacks. Returns the names of their members, when that is durable.</summary>
+    /// <summary>An operator has dealt with the old copies. Returns the names of their members, when that is durable.</summary>
     /// <exception cref="DiskException">The acknowledgement holds, but is not on this node's disk yet.</exception>
     public IReadOnlyList<string> Acknowledge()
     {
@@ -98,7 +98,7 @@ internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks waterm
         lock (_gate)
         {
             Learn([]);
-            names = RolledBack;
+            names = OnOldCopies;
             Set(_state with { History = _state.History.Acknowledge() });
         }
 
@@ -190,7 +190,7 @@ internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks waterm
 
     private void Set(StartsFile state)
     {
-        if (state.History.Rollbacks.IsEmpty) state = state with { Witness = default };
+        if (state.History.OldCopies.IsEmpty) state = state with { Witness = default };
         if (Differs(state, _state)) (_isUnsaved, _isUnsent) = (true, true);
         _state = state;
     }
@@ -199,7 +199,7 @@ internal sealed class OldCopyDetector(NodeContext context, PeerWatermarks waterm
 
     private void LogChange()
     {
-        var names = RolledBack;
+        var names = OnOldCopies;
         if (names.SequenceEqual(_logged)) return;
         if (names.Count > 0) context.Log.Warn($"{OldCopy.Rollback(names)}. {OldCopy.Acknowledge}");
         else context.Log.Info($"an operator has acknowledged that {Spoken.And(_logged)} ran on an old copy of the data directory");

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster.Documents;
 
-/// <summary>A cloned directory that was admitted, or rollbacks that were acknowledged.</summary>
+/// <summary>A cloned directory that was admitted, or old copies that were acknowledged.</summary>
 internal static class AcceptDocument
 {
     public const string Schema = "kvd.accept/1";
@@ -15,11 +15,11 @@ internal static class AcceptDocument
     {
         (AcceptedRisk.Clone, 0) => "This node is not waiting to be admitted; nothing was changed.\n",
         (AcceptedRisk.Clone, _) => $"{Spoken.And(reply.Nodes)} is admitted, and connects to the other nodes.\n",
-        (_, 0) => "This node knows of no rollback; nothing was changed.\n",
-        _ => $"The cluster no longer reports that {Spoken.And(reply.Nodes)} ran on an outdated copy of its data.\n",
+        (_, 0) => "This node knows of no old copy; nothing was changed.\n",
+        _ => $"The cluster no longer reports that {Spoken.And(reply.Nodes)} ran on an old copy of its data.\n",
     };
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A cloned directory that was admitted, or rollbacks that were acknowledged.",
+        Schema, ok: true, "A cloned directory that was admitted, or old copies that were acknowledged.",
         [new("accepted", Shape.List(Shape.Text), "names of the affected nodes; empty if there was nothing to do")]);
 }
