@@ -36,13 +36,21 @@ internal sealed class CommandTree
         Root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         Global.AddTo(Root);
         Add(
-            "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(),
-            new ExportCommand(), new ImportCommand(), new SyncCommand(), new EditCommand(), History(), new RollbackCommand(), Conflicts());
-        Add("Services", new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
+            HelpHeading.Data, new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(),
+            new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(),
+            new SyncCommand(), new EditCommand(), History(), new RollbackCommand(), Conflicts());
         Add(
-            "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
-            new DuCommand(), new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
-        Add("Other", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
+            HelpHeading.Services, new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(),
+            new RunOnceCommand());
+        Add(HelpHeading.Cluster, Cluster(), Operations(), Node());
+        Add(HelpHeading.Backups, Snapshot());
+        Add(HelpHeading.Tokens, Tokens());
+        Add(
+            HelpHeading.Diagnosis, new ExplainCommand(), new TopCommand(), new DuCommand(), new LeasesCommand(),
+            new DoctorCommand(), new CheckCommand(), new BenchCommand(), new RepairCommand(), Gc());
+        Add(
+            HelpHeading.Other, new HelpCommand(Root), new VersionCommand(), new SchemaCommand(),
+            new CompletionCommand(Root));
     }
 
     /// <summary>The commands that kvctl lists without arguments.</summary>
@@ -59,7 +67,7 @@ internal sealed class CommandTree
     /// <summary>Reads a command line as <see cref="RawArguments"/> prepared it.</summary>
     public ParseResult Parse(string[] arguments) => Root.Parse(arguments, s_configuration);
 
-    private void Add(string heading, params ToolCommand[] commands)
+    private void Add(HelpHeading heading, params ToolCommand[] commands)
     {
         foreach (var command in commands)
         {
@@ -67,6 +75,12 @@ internal sealed class CommandTree
             if (command is CtlCommand { KnowsTrace: true }) command.Options.Add(Global.Trace);
             Root.Subcommands.Add(command);
         }
+    }
+
+    private static ToolCommand Emergency(ToolCommand command)
+    {
+        command.Heading = HelpHeading.Emergencies;
+        return command;
     }
 
     private static ToolCommand History() => new("history", "record and show who changed keys", "kvctl history show '{shop}/env/PORT'")
@@ -82,18 +96,21 @@ internal sealed class CommandTree
     private static ToolCommand Cluster() => new("cluster", "bootstrap, resize and inspect the cluster", "kvctl cluster status")
     {
         new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
-        new ClusterRebalanceCommand(), new ClusterRebuildCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(),
-        new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
+        new ClusterRebalanceCommand(), Emergency(new ClusterRebuildCommand()), Emergency(new ClusterRecoverCommand()),
+        Emergency(AcceptCommand.Acknowledge()), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
         new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(), new ClusterNewSecretCommand(),
         new ClusterSecretCommand(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")
     {
-        NodeSafetyCommand.Stop(), NodeSafetyCommand.Wipe(), new NodeDrainCommand(), AcceptCommand.Admit(),
+        NodeSafetyCommand.Stop(), NodeSafetyCommand.Wipe(), new NodeDrainCommand(), Emergency(AcceptCommand.Admit()),
     };
 
-    private static ToolCommand Gc() => new("gc", "inspect the garbage collection of tombstones", "kvctl gc why") { new GcWhyCommand(), new GcForgetCommand() };
+    private static ToolCommand Gc() => new("gc", "inspect the garbage collection of tombstones", "kvctl gc why")
+    {
+        new GcWhyCommand(), Emergency(new GcForgetCommand()),
+    };
 
     private static ToolCommand Tokens() => new("token", "manage client access tokens", "sudo kvctl token list")
     {

@@ -11,10 +11,10 @@ internal static class CommandsPage
         foreach (var section in HelpPage.Of(tool).Sections.Where(s => s.Title == HelpPage.CommonOptions || tool.More.Contains(s)))
             Table(page.Paragraph($"## {section.Title}"), section.Title == HelpPage.CommonOptions ? "Option" : "Status", section);
 
-        foreach (var group in tool.Subcommands.OfType<ToolCommand>().GroupBy(command => command.Heading))
+        foreach (var group in HelpPage.CommandsOf(tool))
         {
             page.Paragraph($"## {group.Key}");
-            foreach (var help in group.SelectMany(Leaves).Select(HelpPage.Of))
+            foreach (var help in group.Select(HelpPage.Of))
             {
                 page.Paragraph($"### {help.Path[(tool.Name.Length + 1)..]}").Paragraph($"{Markdown.Code(help.Usage)}: {Markdown.Plain(help.Description)}.");
                 if (help.Details.Length > 0) page.Paragraph(Markdown.Plain(help.Details));
@@ -25,9 +25,6 @@ internal static class CommandsPage
 
         return page.ToString();
     }
-
-    private static IEnumerable<ToolCommand> Leaves(ToolCommand command) =>
-        command.Hidden ? [] : command.Subcommands.Count == 0 ? [command] : command.Subcommands.OfType<ToolCommand>().SelectMany(Leaves);
 
     private static void Table(Markdown page, string title, HelpSection section) =>
         page.Table([title, "Meaning"], section.Rows.Select(row => new[] { Markdown.Code(row.Term), Markdown.Plain(row.Meaning) }));

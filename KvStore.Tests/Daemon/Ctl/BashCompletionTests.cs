@@ -18,8 +18,8 @@ public sealed class BashCompletionTests
         """;
 
     [TestCase("", "put get delete add scan batch outcome export import sync "
-        + "edit history rollback conflicts exec watch lock register run-once cluster op node repair gc "
-        + "snapshot token explain top du leases doctor check bench help version schema completion")]
+        + "edit history rollback conflicts exec watch lock register run-once cluster op node "
+        + "snapshot token explain top du leases doctor check bench repair gc help version schema completion")]
     [TestCase("cl", "cluster")]
     [TestCase("cluster ",
         "init join invite replace leave rebalance rebuild recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret")]

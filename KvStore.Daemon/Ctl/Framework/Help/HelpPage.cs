@@ -17,8 +17,8 @@ internal sealed record HelpPage(string Path, string Usage, string Description, s
     {
         var above = Above(command).ToArray();
         var sections = new List<HelpSection>();
-        foreach (var group in command.Subcommands.OfType<ToolCommand>().GroupBy(c => c.Heading))
-            sections.Add(new HelpSection(group.Key, [.. group.SelectMany(c => Rows(c, ""))]));
+        foreach (var group in CommandsOf(command))
+            sections.Add(new HelpSection(group.Key.ToString(), [.. group.Select(leaf => Row(leaf, command))]));
         sections.Add(new HelpSection("Arguments", [.. command.Arguments.Select(a => new HelpRow(Operand(a), a.Description!))]));
         sections.Add(new HelpSection(OwnOptions, [.. command.Options.Where(o => !o.Recursive && !o.Hidden).Select(Row)]));
         sections.Add(new HelpSection(CommonOptions, [.. above.Prepend(command).SelectMany(c => c.Options).Where(o => o.Recursive && !o.Hidden).Select(Row)]));
@@ -30,10 +30,20 @@ internal sealed record HelpPage(string Path, string Usage, string Description, s
             [.. sections.Where(s => s.Rows.Count > 0)], command.Example);
     }
 
-    /// <summary>Lists the subcommands of a group, because the group's name alone does not show what it can do.</summary>
-    private static IEnumerable<HelpRow> Rows(Command command, string path) => command.Subcommands.Count == 0
-        ? [new HelpRow(path + Operands(command), command.Description!)]
-        : command.Subcommands.SelectMany(c => Rows(c, $"{path}{command.Name} "));
+    /// <summary>Lists the commands at all depths, because the name of a group does not show what it can do.</summary>
+    public static IEnumerable<IGrouping<HelpHeading, ToolCommand>> CommandsOf(ToolCommand group) =>
+        Leaves(group, HelpHeading.Commands).OrderBy(leaf => leaf.Heading).GroupBy(leaf => leaf.Heading, leaf => leaf.Command);
+
+    private static IEnumerable<Leaf> Leaves(ToolCommand group, HelpHeading inherited) =>
+        group.Subcommands.OfType<ToolCommand>().SelectMany(child => child.Subcommands.Count > 0
+            ? Leaves(child, child.Heading ?? inherited)
+            : [new Leaf(child, child.Heading ?? inherited)]);
+
+    private static HelpRow Row(Command leaf, Command group)
+    {
+        var path = Above(leaf).TakeWhile(parent => parent != group).Reverse().Select(parent => parent.Name);
+        return new HelpRow(string.Join(" ", path.Append(Operands(leaf))), leaf.Description!);
+    }
 
     /// <summary>The commands this one is under, the nearest first.</summary>
     private static IEnumerable<Command> Above(Command command)
@@ -54,4 +64,6 @@ internal sealed record HelpPage(string Path, string Usage, string Description, s
         var names = string.Join(", ", option.Aliases.Append(option.Name));
         return new HelpRow(option.HelpName is { } word ? $"{names} {word}" : names, option.Description ?? "");
     }
+
+    private sealed record Leaf(ToolCommand Command, HelpHeading Heading);
 }

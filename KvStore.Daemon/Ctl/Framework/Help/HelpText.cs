@@ -29,10 +29,10 @@ internal static class HelpText
     public static string Overview(ToolCommand tool, string[] commands)
     {
         var page = HelpPage.Of(tool);
-        var text = new StringBuilder($"{page.Path}: {page.Description}\n");
+        var text = new StringBuilder($"{page.Path}: {page.Description}\n\n");
         foreach (var section in page.Sections.Where(section => section.Rows.Any(IsListed)))
         {
-            text.Append('\n').Append(section.Title).Append('\n');
+            text.Append(section.Title).Append('\n');
             foreach (var row in section.Rows.Where(IsListed)) Append(text, row, MaxTermColumns);
         }
 

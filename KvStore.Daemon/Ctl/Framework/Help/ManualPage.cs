@@ -12,7 +12,8 @@ internal static class ManualPage
         var page = HelpPage.Of(tool);
         var text = new StringBuilder($".TH {tool.Name.ToUpperInvariant()} {section} \"\" \"kvd {BuildInfo.Version}\"\n");
         text.Append($".SH NAME\n{tool.Name} \\- {Escape(page.Description)}\n.SH SYNOPSIS\n.B {Escape(page.Usage)}\n.SH COMMANDS\n");
-        foreach (var command in Commands(tool)) AppendCommand(text, HelpPage.Of(command));
+        foreach (var command in HelpPage.CommandsOf(tool).SelectMany(group => group))
+            AppendCommand(text, HelpPage.Of(command));
         foreach (var common in page.Sections.Where(s => s.Title == HelpPage.CommonOptions || tool.More.Contains(s)))
         {
             text.Append($".SH \"{common.Title.ToUpperInvariant()}\"\n");
@@ -21,9 +22,6 @@ internal static class ManualPage
 
         return text.Append($".SH SEE ALSO\n{seeAlso}\n.PP\nThe guides are in /usr/share/doc/kvd.\n").ToString();
     }
-
-    private static IEnumerable<ToolCommand> Commands(ToolCommand command) =>
-        command.Subcommands.OfType<ToolCommand>().SelectMany(c => c.Subcommands.Count > 0 ? Commands(c) : [c]);
 
     private static void AppendCommand(StringBuilder text, HelpPage page)
     {

@@ -16,8 +16,8 @@ internal class ToolCommand(string name, string description, string example) : Co
     /// <summary>The end of its usage line, if it runs the words after `--` as a command. Else empty.</summary>
     public virtual string ChildUsage => "";
 
-    /// <summary>Under which heading its parent's help lists it.</summary>
-    public string Heading { get; set; } = "Commands";
+    /// <summary>The heading under which the help lists it. Null for the heading of its parent.</summary>
+    public HelpHeading? Heading { get; set; }
 
     /// <summary>What its help says beside commands, arguments and options.</summary>
     public IReadOnlyList<HelpSection> More { get; init; } = [];
