@@ -58,6 +58,19 @@ internal sealed class EnvironmentSyntax
 
     public static bool IsName(string name) => name.Length > 0 && NameAt(name).Length == name.Length;
 
+    /// <summary>Whether a name is a word before the = and before any comment, in upper or lower case.</summary>
+    public static bool Mentions(Assignment statement, string name)
+    {
+        for (var rest = statement.Name.AsSpan(); rest is [not ('#' or ';'), ..];)
+        {
+            var word = NameAt(rest);
+            if (word.Equals(name, StringComparison.OrdinalIgnoreCase)) return true;
+            rest = rest[Math.Max(1, word.Length)..];
+        }
+
+        return false;
+    }
+
     /// <summary>Returns all statements but comments.</summary>
     public static IEnumerable<Assignment> Parse(string text, EnvironmentDialect dialect = EnvironmentDialect.Systemd)
     {

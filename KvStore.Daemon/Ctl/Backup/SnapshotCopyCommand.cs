@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
@@ -88,27 +87,13 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
         (state with { HasFailed = true }).Write(directory, warn);
     }
 
-    /// <summary>Whether a file means to set REMOTE_KEEP in a way that systemd ignores, such as with "export".</summary>
-    public static bool IgnoresKeep(string variables) =>
-        KeepAssignment().Matches(variables) is [.., var last] && last.Groups[1].Value.Trim() != "REMOTE_KEEP";
-
-    /// <summary>The unit then passes its default, which may delete snapshots that the operator wants to keep.</summary>
-    private static bool IsUnitsKeepIgnored(CtlContext context)
-    {
-        try
-        {
-            return context.Streams.Environment("REMOTE_KEEP") is not null
-                && IgnoresKeep(Encoding.UTF8.GetString(File.ReadAllBytes(VariablesFile)));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // The file is optional, and may be for root only.
-            return false;
-        }
-    }
-
-    [GeneratedRegex(@"^([^#;=\n]*\bREMOTE_KEEP\b[^=\n]*)", RegexOptions.Multiline | RegexOptions.IgnoreCase)]
-    private static partial Regex KeepAssignment();
+    /// <summary>
+    /// Whether systemd ignores the operator's REMOTE_KEEP. The unit then passes its default, which may delete snapshots
+    /// that the operator wants to keep.
+    /// </summary>
+    private static bool IsUnitsKeepIgnored(CtlContext context) =>
+        context.Streams.Environment("REMOTE_KEEP") is not null
+        && BackupVariables.IsIgnored(BackupVariables.TextOf(VariablesFile), "REMOTE_KEEP");
 
     /// <summary>A comment, a second statement, a substitution, or what follows a quote that is not closed.</summary>
     [GeneratedRegex(@"\s(#|;|//)|[#;]\s|[;\s]$|[;\s][A-Z_]+=|\$[{(A-Z]|[`\n]")]

@@ -1,6 +1,5 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Backup;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
@@ -17,8 +16,11 @@ internal sealed class BackupVariablesTests
     [TestCase("\uFEFFREMOTE_KEEP=365\n", true)]
     [TestCase("export REMOTE_KEEP=365\n  REMOTE_KEEP = 365\r\n", false)]
     [TestCase("# export REMOTE_KEEP=365\nREMOTE=vault:REMOTE_KEEP\n", false)]
+    [TestCase("\uFEFF# REMOTE_KEEP=365\nexport OLD_REMOTE_KEEP=7\n", false)]
+    [TestCase("RCLONE_BWLIMIT=\"1M\nREMOTE_KEEP=365\n", true)]
+    [TestCase("RCLONE_BWLIMIT=1M\\\nREMOTE_KEEP=365\n", true)]
     public void A_retention_that_systemd_ignores_is_recognised(string text, bool isIgnored) =>
-        SnapshotCopyCommand.IgnoresKeep(text).ShouldBe(isIgnored);
+        BackupVariables.IsIgnored(text, "REMOTE_KEEP").ShouldBe(isIgnored);
 
     [TestCase("30 # days", "vault:", "not a whole number")]
     [TestCase("", "vault:", "--keep")]
