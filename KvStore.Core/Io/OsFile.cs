@@ -159,7 +159,9 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, Dire
 
     private static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Native.Interrupted;
 
-    /// <summary>A read cannot tell, because it brings the page into the cache.</summary>
+    /// <summary>
+    /// Whether a page may be in the page cache. It asks with mincore, because a read would load the page.
+    /// </summary>
     private bool MayBeCached(long pageOffset)
     {
         const int Readable = 1, Shared = 1;

@@ -49,7 +49,10 @@ public sealed class RaftOptions
     /// <summary>An empty follower gets a snapshot if the committed entries are larger than this. Their effect is smaller than they are.</summary>
     public int MaxReplayBytes { get; init; } = int.MaxValue;
 
-    /// <summary>The same for a new replica that begins with stale data, and the entries from before it was added.</summary>
+    /// <summary>
+    /// A new replica that begins with stale data gets a snapshot if the entries that it missed before it was added are
+    /// larger than this.
+    /// </summary>
     internal Func<long> MaxStaleReplayBytes { get; init; } = () => long.MaxValue;
 
     public int MaxAppendEntries { get; init; } = 1024;

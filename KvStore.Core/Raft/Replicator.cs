@@ -216,7 +216,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
         return false;
     }
 
-    /// <summary>Whether a new replica would get more from the log than it should.</summary>
+    /// <summary>Whether a new replica lacks so much of the log that it should get a snapshot instead.</summary>
     private bool IsLong(FollowerProgress follower, LogIndex commit)
     {
         if (follower.Next.Previous == LogIndex.Zero) return Exceeds(follower.Next, commit, options.MaxReplayBytes);

@@ -69,7 +69,8 @@ internal static class AbsenceChange
     private static ChangeResult BeginEach(
         Topology topology, OperationKind kind, List<ClusterMember> nodes, ImmutableArray<ClusterMember> members, Placement wanted, ClusterView view)
     {
-        // The view lists only the partitions that differ from its own topology, so the first result has the right figures.
+        // The view describes the original topology. So only the first operation counts the moved replicas and bytes
+        // correctly, and the others copy its counts.
         var first = Begin(topology, kind, nodes[0], successor: null, members, wanted, view);
         var next = first.Topology;
         foreach (var node in nodes.Skip(1))

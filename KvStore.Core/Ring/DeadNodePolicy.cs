@@ -19,7 +19,7 @@ public static class DeadNodePolicy
     /// <summary>An absent member must be healthy for this long, or for the timeout if that is shorter.</summary>
     private const ulong ReturnAfterMs = 60_000;
 
-    /// <summary>The wait of a zone that has no replicas, once all its members are up.</summary>
+    /// <summary>If a zone has no replicas and all its members are up, they return after this time.</summary>
     private const ulong ZoneReturnAfterMs = 5_000;
 
     /// <summary>A removal needs this much observed downtime, because the age of an absence jumps with the clocks.</summary>
@@ -42,7 +42,7 @@ public static class DeadNodePolicy
         if (due.Count > 0 && HasReceivers(topology, view) && SuspectedSplit(topology, dead) is null)
             return KeepsMembers(topology) ? new ChangeRequest.Rebuild(due) : new ChangeRequest.Retire(due[0]);
 
-        // The cluster keeps tombstones no longer, so it cannot wait for the member's fast writes either.
+        // Remove a member that is absent for longer than tombstones are kept. Its fast writes can no longer be merged.
         var observedMs = Math.Max(timeoutMs, Math.Min(view.TombstoneMs, ObservedBeforeRemovalMs));
         var expired = topology.Members.FirstOrDefault(member => member is { Absence.IsAbsent: true, IsLeaving: false }
             && member.Absence.AgeMs(view.NowMs) >= view.TombstoneMs && away.GetValueOrDefault(member.Id) >= observedMs
@@ -128,7 +128,9 @@ public static class DeadNodePolicy
         return dead.Count > Math.Max(1, topology.Members.Length / OneAwayIn) ? $"{dead.Count} nodes are down at once, which may be a network partition" : null;
     }
 
-    /// <summary>An operator who cancels the rebuild has as much time again.</summary>
+    /// <summary>
+    /// Returns the time until a member's rebuild. If an operator cancels one, the timeout starts again.
+    /// </summary>
     private static ulong WaitForRebuildMs(
         Topology topology, ClusterMember member, ClusterView view, IReadOnlyDictionary<NodeId, ulong> away, ulong timeoutMs)
     {
@@ -152,8 +154,9 @@ public static class DeadNodePolicy
     }
 
     /// <summary>
-    /// The result is negative if the wait is over. A member that flaps waits longer, unless no third node is up without it.
-    /// A zone hardly waits, because only the other zones have current replicas.
+    /// Returns the time until a member's return, which is negative if that is overdue. A member that flaps waits
+    /// longer, unless fewer than three other nodes are up. The members of a zone without replicas wait only seconds,
+    /// because the data lacks that zone's protection meanwhile.
     /// </summary>
     private static long WaitForReturnMs(Topology topology, ClusterMember member, ClusterView view, ulong timeoutMs)
     {

@@ -63,7 +63,7 @@ internal static class LayoutChange
         if (again.Placement.Nodes.SequenceEqual(topology.Wanted.Nodes) && again.Members.SequenceEqual(topology.Members) && again.Layout == topology.Layout)
             return new ChangeResult(topology, open) { Warning = warning };
 
-        // A cancellation goes back to the state before an open rebalance, which this one ends.
+        // This rebalance replaces an open one. So its cancellation must restore the state from before both.
         var next = Arranged(view.Held(topology));
         var (before, membersBefore) = open is null ? (topology, topology.Members) : Undo(topology, open);
         var begun = Begin(

@@ -16,7 +16,7 @@ internal sealed class ZoneRules
 {
     private const int Replicas = Topology.ReplicasPerPartition;
 
-    /// <summary>The zone of each node, or its own index if there are no two zones.</summary>
+    /// <summary>The failure group of each node: its zone, or its own index with fewer than two zones.</summary>
     private readonly int[] _groups;
     private readonly int _maxPerGroup;
     private readonly int[] _ranks;
@@ -91,7 +91,7 @@ internal sealed class ZoneRules
         var shares = new FairShare[Takers.Length];
         foreach (var side in Enumerable.Range(0, Takers.Length).GroupBy(isChosen))
         {
-            // In a zone that holds two replicas, it is the node that cannot hold more than one.
+            // A failure group holds at most one replica. If a zone may hold two, each node is its own group.
             var nodes = side.Select(node => (Takers[node].Weight, _maxPerGroup == 1 ? _groups[node] : node)).ToList();
             var own = FairShare.Of(nodes, side.Key ? replicas : Replicas - replicas, partitionCount);
             foreach (var (node, share) in side.Zip(own)) shares[node] = share;

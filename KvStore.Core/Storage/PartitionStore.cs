@@ -433,12 +433,12 @@ public sealed class PartitionStore : IRecordWriter
         var before = active.Bytes;
         active.Put(index, key, value, info, space);
         if (space == StorageKey.UserSpace && !info.IsTombstone) OnLiveKey(key);
-        // Others need no GC horizon.
+        // Only tombstones and perishable user records need a GC horizon.
         if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) NotePerishable(index);
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);
     }
 
-    /// <summary>Tells all that lets scans skip keys.</summary>
+    /// <summary>Tells the indexes by which scans skip keys that this key has a live record.</summary>
     private void OnLiveKey(ReadOnlySpan<byte> key)
     {
         DeadRanges.OnPut(key);

@@ -67,7 +67,7 @@ internal sealed class BackupScan(string directory)
             var begun = Array.FindAll(chains, chain => chain.BeganMs <= nowMs + SkewMs);
             var state = Newest(begun, nowMs, cluster);
 
-            // After the clocks have gone back, a new chain follows the one with such files.
+            // Search the previous chain too: after the clocks are set back, that one has the files with future times.
             var future = chains.Skip(begun.Length - 2).SelectMany(chain => chain.Files)
                 .FirstOrDefault(file => file.TimeMs > nowMs + SkewMs);
             if (future is null) return state;
@@ -120,7 +120,9 @@ internal sealed class BackupScan(string directory)
         _turnMs = nowMs;
     }
 
-    /// <summary>A file that the node may not read counts by its name.</summary>
+    /// <summary>
+    /// Returns a cached or new summary. If the node may not read the file, it trusts the time in its name.
+    /// </summary>
     private FileSummary Summarize(ChainFile file)
     {
         var info = new FileInfo(file.Path);

@@ -21,7 +21,7 @@ internal sealed partial record CopyState(
 {
     public const string FileName = ".copy.json";
 
-    /// <summary>A time that is further ahead would hide that copies have stopped.</summary>
+    /// <summary>A recorded time further in the future is not trusted: it would hide that copies have stopped.</summary>
     private const long MaxSkewMs = 600_000;
 
     /// <summary>When the increments of the newest chain were last compared with the remote, since the Unix epoch.</summary>

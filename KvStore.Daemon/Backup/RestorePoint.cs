@@ -101,7 +101,10 @@ internal sealed class RestorePoint : IDisposable
         return true;
     }
 
-    /// <summary>The increments are read twice, because their scattered records would make the nodes compact the rest.</summary>
+    /// <summary>
+    /// Returns the parts of the snapshot, and then those of the increments. A first pass over the increments only finds
+    /// the keys that they replace. Restoring their scattered records first would cause needless compactions.
+    /// </summary>
     private IEnumerable<ReadOnlyMemory<byte>> Parts()
     {
         Interlocked.Exchange(ref _position, 0);

@@ -105,7 +105,9 @@ internal sealed class SnapshotChain(string snapshotPath)
     public ChainFile[] Through(ChainFile point) =>
         point.Number == 0 ? [] : [.. Increments.Where(file => file.Number < point.Number), point];
 
-    /// <summary>A file that counts by its name has no id.</summary>
+    /// <summary>
+    /// Whether a file continues the previous one. An unreadable file has no id, and is assumed to fit.
+    /// </summary>
     private static bool Follows(FileSummary file, FileSummary? previous) =>
         file.Id is null || previous is { Id: null } || file.Previous == previous?.Id;
 }

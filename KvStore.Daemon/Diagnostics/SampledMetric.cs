@@ -9,7 +9,7 @@ internal readonly record struct Series(double Value, params string[] Labels);
 /// <param name="Read">Returns all series that exist now. A gauge's other series disappear, such as the lag of a removed peer.</param>
 internal sealed record SampledMetric(string Name, string Help, bool IsCounter, string[] Labels, Func<NodeSample, IEnumerable<Series>> Read)
 {
-    /// <summary>Whether a counter's series disappear, too. One that returns begins at 0.</summary>
+    /// <summary>Whether a counter drops the series that a sample lacks. A series that returns begins at 0.</summary>
     public bool HasTransientSeries { get; init; }
 
     /// <param name="read">Returns null if the value is unknown. The scrape then has no series.</param>

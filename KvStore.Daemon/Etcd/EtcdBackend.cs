@@ -269,7 +269,8 @@ internal sealed class EtcdBackend : IDisposable
             }
             catch (EtcdException failure)
             {
-                // Clients must learn of any other refusal at once, such as that of an upgrade that is not final.
+                // Hold calls only while no primary is reachable. Clients must see other errors at once, such as an
+                // upgrade that is not final.
                 if (failure.Code != GrpcCode.Unavailable) _started.TrySetResult();
             }
         }

@@ -74,8 +74,8 @@ internal static class HealthMethods
     };
 
     /// <summary>
-    /// All checks but one ask only whether this node is a member. Each member serves all calls, so none is a learner.
-    /// kvd replaces a corrupt replica, and raises no alarm.
+    /// Returns why one of etcd's health checks fails, or null. Only the linearizable read needs a primary. The others
+    /// pass on any member, because kvd has neither learner members nor corruption alarms.
     /// </summary>
     private static async Task<string?> ProblemAsync(EtcdBackend node, string check) => check == Linearizable
         ? (await ClusterMethods.StatusAsync(node)).Errors.FirstOrDefault()

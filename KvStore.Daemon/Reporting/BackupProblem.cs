@@ -28,7 +28,7 @@ internal sealed record BackupProblem(string What, string Advice)
             $"On {saver.Member.Name}, 'sudo journalctl -u kvd-snapshot-incremental' says why there is no newer one.");
     }
 
-    /// <summary>Whether a problem has the sentence about this restore point already.</summary>
+    /// <summary>Whether one of the problems already describes this restore point.</summary>
     public static bool Mention(ClusterHealth cluster, NewestRestorePoint point) =>
         Of(cluster).Any(problem => problem.What == point.Sentence);
 }

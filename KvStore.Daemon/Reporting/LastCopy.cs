@@ -10,7 +10,10 @@ internal sealed record LastCopy(string Node, CopyReport Report, bool HasIncremen
     /// <summary>Null if no copy has succeeded.</summary>
     public TimeSpan? Age => Report.TimeMs == 0 ? null : TimeSpan.FromMilliseconds(Report.AgeMs);
 
-    /// <summary>The hour leaves time for the upload of the nightly snapshot.</summary>
+    /// <summary>
+    /// Whether the copy has failed or is overdue. Increments get an hour, because they wait during the upload of the
+    /// nightly snapshot.
+    /// </summary>
     public bool IsProblem => Report.HasFailed || Age is null || Age > TimeSpan.FromHours(HasIncrements ? 1 : 48);
 
     public string Sentence => (Age is { } age

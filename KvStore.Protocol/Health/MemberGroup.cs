@@ -28,7 +28,7 @@ internal sealed record MemberGroup(IReadOnlyList<MemberHealth> Members, string? 
             .Where(zone => zone.All(member => member is { State: HealthState.Down, IsVacant: false }))
             .Select(zone => zone.Key).ToHashSet();
 
-        // A zone's advice is that for a member whose replicas are still needed.
+        // A group shows the advice of its first member, so members that still take replicas come first.
         return members.Where(member => member.Findings.Count > 0)
             .GroupBy(member => ZoneOf(member) ?? keyOf(member) ?? member)
             .Select(group => group.OrderBy(member => !member.Member.TakesReplicas).ToList())

@@ -8,8 +8,8 @@ namespace KvStore.Protocol.Health;
 internal sealed record ZoneGap(string Zone, int Partitions)
 {
     /// <summary>
-    /// A zone that is being added has lost nothing. Nor has a placement from an older release, which
-    /// <see cref="Spread"/> reports.
+    /// Returns the zones that have lost replicas. It leaves out a zone that is being added, and placements of older
+    /// releases, which <see cref="Spread"/> reports.
     /// </summary>
     public static IReadOnlyList<ZoneGap> Of(ClusterHealth cluster)
     {

@@ -108,7 +108,7 @@ internal static class ZoneNames
         var isLong = one.Length >= MinMisspeltLength;
         if (one.Length > other.Length) return isLong && one.Remove(at, 1) == other;
 
-        // Lettered names use the first or the last letters of the alphabet.
+        // A last letter from a to h or from x to z is no typing error, as in sitea and siteb.
         if (at == one.Length - 1) return isLong && one[at] is > 'h' and < 'x' && other[at] is > 'h' and < 'x';
         var isSwapped = one.Remove(at, 1).Insert(at + 1, $"{one[at]}") == other;
         return isSwapped ? one.Length >= MinMisspeltLength - 1 : isLong && one[(at + 1)..] == other[(at + 1)..];

@@ -116,7 +116,10 @@ internal sealed class LeaseKeeper : IHeldLease
         if (isDue) _ = OwnThreads.Start(() => RenewAsync(nowMs));
     }
 
-    /// <summary>After a stop or a suspend, the holder may run before the timer. So its questions read the clock.</summary>
+    /// <summary>
+    /// Returns why the lease is lost, or null. It reads the clock, because after a stop or a suspend the holder may run
+    /// before the timer does.
+    /// </summary>
     private string? NoticeLoss()
     {
         lock (_gate) return IsKept(BootClock.NowMs) ? null : _lostReason;

@@ -12,11 +12,12 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
     public const ulong DefaultForMs = 30 * 86_400_000UL;
 
     /// <summary>
-    /// An entry is applied in memory. So of the records that get their first change with it, it keeps only so many bytes.
+    /// The first recorded change of a key also stores the old value, as its baseline. One entry stores at most this
+    /// many bytes of baselines, because it is applied in memory.
     /// </summary>
     public const int BaselineBytes = 32 << 20;
 
-    /// <summary>The same at feature level 4, except for a merge.</summary>
+    /// <summary>Replaces <see cref="BaselineBytes"/> at feature level 4, except in a merge.</summary>
     public const int BaselineBytesAtLevel4 = 64 << 20;
 
     public const ulong MinForMs = 1_000;

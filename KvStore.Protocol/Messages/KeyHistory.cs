@@ -65,7 +65,7 @@ public sealed record RecordedChange
 
     internal Author By { get; init; } = Messages.Author.Unknown;
 
-    /// <summary>The log time of its entry. It never goes back, so it stays ahead after the clocks were.</summary>
+    /// <summary>The log time of its entry. It never goes back, even if the clocks do.</summary>
     internal long LogMs { get; init; }
 
     /// <summary>When a fast write that was acknowledged without a primary was merged. 0 for other changes.</summary>

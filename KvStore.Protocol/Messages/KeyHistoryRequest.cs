@@ -96,7 +96,10 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
     /// <summary>What the cluster's clock shows. Unlike the log time, it can go back. 0 from release 0.3.</summary>
     public long ClockMs { get; init; }
 
-    /// <summary>With <see cref="HistoryScope.Policies"/>, the limit of the whole node. None from release 0.3.</summary>
+    /// <summary>
+    /// How much the histories can still grow. With <see cref="HistoryScope.Policies"/>, it is the limit of the whole
+    /// node. Release 0.3 sends none.
+    /// </summary>
     public HistoryRoom Room { get; init; }
 
     public void Encode(IBufferWriter<byte> output)

@@ -43,8 +43,9 @@ internal sealed class DowntimeJumps(
     }
 
     /// <summary>
-    /// After a reboot, a step forward looks like a long downtime. It is likely only if the clock was set back before,
-    /// and has passed the log time during the downtime.
+    /// Returns the time from which the clock may have jumped forward during a reboot, or the present. Such a jump looks
+    /// like a long downtime. So the node assumes one only if the clock was set back earlier, and has overtaken the log
+    /// time during the downtime.
     /// </summary>
     private long EarliestBeforeReboot(long nowMs)
     {

@@ -77,7 +77,10 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(mes
             + "which is the limit for transactions, deletions, and sorted or descending ranges: "
             + "read the range in pages, with a limit, or in ascending order of keys, or leave out prev_kv");
 
-    /// <summary>At the text of <see cref="NoLeader"/>, Go's client ends its streams. At this one, it resumes.</summary>
+    /// <summary>
+    /// Like <see cref="NoLeader"/>, with another text. etcd's Go client ends its streams when it reads "no leader", and
+    /// resumes them after this error.
+    /// </summary>
     internal static EtcdException NoPrimary =>
         new(GrpcCode.Unavailable, "kvd: this node reaches no primary") { Kind = EtcdFailure.NoLeader };
 

@@ -83,7 +83,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
         }
     }
 
-    /// <param name="kept">The end of the orphan with which the replica began.</param>
+    /// <param name="kept">The last entry of the orphan from which this replica was opened.</param>
     private static SurvivingReplica Of(LocalReplica held, LogEnd kept)
     {
         var (own, group) = (LogEnd.Of(held), held.Status.Configuration);

@@ -25,7 +25,10 @@ internal sealed class ApplyQueue(
     /// </summary>
     private const long KeepForFollowersBytes = 4L << 20;
 
-    /// <summary>A larger entry is mostly a bulk write. Looking its many keys up twice costs more than the wait saves.</summary>
+    /// <summary>
+    /// The records of a larger entry are not prefetched. It is usually a bulk write, and looking its many keys up twice
+    /// costs more than it saves.
+    /// </summary>
     private const int MaxPrefetchedBytes = 64 << 10;
 
     /// <summary>After this many entries, the queue checks again whether the storage engine has memory left.</summary>
@@ -72,7 +75,7 @@ internal sealed class ApplyQueue(
 
     public bool IsStalled => IsHalted || _head is not null || WaitsForCapacity;
 
-    /// <summary>The last time at which one entry had held the queue up for long. It is the present while that lasts.</summary>
+    /// <summary>When a slow entry last blocked the queue. While one still does, this is the present time.</summary>
     public long LastLongWaitNs => _head is not null && shard.NowNs - _parkedNs > LongWaitNs ? shard.NowNs : _longWaitEndedNs;
 
     /// <summary>Called for each detached write that is merged while this replica leads.</summary>

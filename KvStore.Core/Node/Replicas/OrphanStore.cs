@@ -96,7 +96,7 @@ internal sealed class OrphanStore(StorageEngine storage, IFileSystem files, stri
     {
         if (_pending[store.Id].Tail is not { } tail || store.Durable != store.Applied) return false;
 
-        // A learner that is removed before it has caught up may have less than the replica before it.
+        // Keep the existing file if it is newer. A learner may be removed before it has caught up with that file.
         if (tail.Entries.Count > 0 && tail.End.IsAfter(_files.GetValueOrDefault(store.Id)))
         {
             SmallFile.Replace(files, LogTail.PathOf(directory, store.Id), tail.Encode());

@@ -14,7 +14,7 @@ internal sealed class SystemUsage
 
     public long KeyHistoryBytes { get; set; }
 
-    /// <summary>The part of them that the manual policy has.</summary>
+    /// <summary>The bytes of the key histories that belong to the manual policy.</summary>
     public long ManualHistoryBytes { get; set; }
 
     public long OrdinaryHistoryBytes => KeyHistoryBytes - ManualHistoryBytes;
@@ -22,10 +22,13 @@ internal sealed class SystemUsage
     /// <summary>The last limit for the key histories of all partitions that this node leads.</summary>
     public long KeyHistoryLimit { get; set; } = long.MaxValue;
 
-    /// <summary>The part of them that does not count towards the limit, because it repeats older values.</summary>
+    /// <summary>The bytes of changes that repeat older values. They do not count towards the limit.</summary>
     public long ReturnedBytes { get; set; }
 
-    /// <summary>The part that is known to count. Growth that may consist of such values is left out.</summary>
+    /// <summary>
+    /// The bytes that are known to count towards the limit. New changes are left out while they may be repeats of older
+    /// values.
+    /// </summary>
     public long CountedBytes { get; set; }
 
     public HistoryRoom KeyHistoryRoom { get; set; }

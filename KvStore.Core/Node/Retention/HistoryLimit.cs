@@ -24,7 +24,10 @@ internal sealed class HistoryLimit(NodeContext context, Heartbeats heartbeats, L
 
     private const long Unlimited = long.MaxValue / 8;
 
-    /// <summary>The fullest disk counts with the most that it has allowed in this window and the one before.</summary>
+    /// <summary>
+    /// A shortage on the fullest disk must last to count. Its limit is the highest one that it has allowed in the last
+    /// two windows of this length.
+    /// </summary>
     private const long WindowNs = 120 * NodeServices.SecondNs;
 
     private (long Before, long Current, long EndsNs) _windows = (Unlimited, Unlimited, context.NowNs + WindowNs);

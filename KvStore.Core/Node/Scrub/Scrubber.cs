@@ -54,7 +54,10 @@ internal sealed class Scrubber
         /// <summary>The result of the last comparison, or null while it runs.</summary>
         public Agreement? Result { get; set; }
 
-        /// <summary>When the last comparison that has ended began, if its replicas were equal. 0 if not, or after a request.</summary>
+        /// <summary>
+        /// The start of the last finished comparison, if it found the replicas equal. 0 if they differed, or if a new
+        /// one was requested.
+        /// </summary>
         public long EqualNs { get; set; }
 
         public int Failures { get; set; }
@@ -152,7 +155,8 @@ internal sealed class Scrubber
     {
         var result = schedule.BegunNs >= fromNs && !schedule.IsRequested ? schedule.Result : null;
 
-        // If a pass takes longer than the interval, some partition is always being read again.
+        // An equal result counts while the partition is read again. Otherwise a repair would never finish if a pass
+        // takes longer than the interval.
         var isRepeated = _round?.Schedule == schedule && schedule.EqualNs >= fromNs;
         return result == Agreement.Equal || isRepeated ? RepairState.Equal
             : _round?.Schedule == schedule ? RepairState.Reading

@@ -87,7 +87,10 @@ internal sealed class OutgoingSnapshot
     }
 
     /// <summary>Writes the next part, and returns how many bytes of the snapshot it holds. May block on the disk.</summary>
-    /// <param name="compresses">Compressed chunks are about as large as their tables, from which plans predict the time.</param>
+    /// <param name="compresses">
+    /// Whether to compress the chunks. They are then about as large as their tables, from which a plan predicts the
+    /// duration of a move.
+    /// </param>
     public int WritePart(ByteBuffer frame, bool compresses)
     {
         if (_blockSent == _block.Length)

@@ -59,7 +59,9 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
         if (position < _count) SiftDown(position);
     }
 
-    /// <summary>It asks each cursor for its key only once, because that takes several virtual calls.</summary>
+    /// <summary>
+    /// Restores the heap order. It reads each cursor's key once, because that takes several virtual calls.
+    /// </summary>
     private void SiftDown(int parent)
     {
         var sinking = _heap[parent];

@@ -5,7 +5,9 @@ namespace KvStore.Core.Storage.Table;
 /// <param name="Largest">The last storage key in it.</param>
 internal sealed record TableInfo(ulong FileNumber, long Bytes, long Records, byte[] Smallest, byte[] Largest)
 {
-    /// <summary>The manifest does not store them.</summary>
+    /// <summary>
+    /// The key range of each partition. Null after a restart, because the manifest does not store it.
+    /// </summary>
     public KeyRuns? Runs { get; init; }
 
     public bool Covers(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Smallest) >= 0 && key.SequenceCompareTo(Largest) <= 0;

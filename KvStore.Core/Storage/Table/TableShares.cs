@@ -24,7 +24,10 @@ internal static class TableShares
         ];
     }
 
-    /// <summary>A run with several sections is divided by how much each has in an average one of its blocks.</summary>
+    /// <summary>
+    /// Returns the bytes of each section. Sections that share a block divide it in proportion to their average bytes
+    /// per block.
+    /// </summary>
     private static double[] Divide(IReadOnlyList<TableSection> sections, List<BlockRun> runs)
     {
         var blocks = new long[sections.Count];

@@ -76,7 +76,9 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
         }
     }
 
-    /// <summary>The unit's arguments come from a file, so a wrong one is a failed copy that no operator sees.</summary>
+    /// <summary>
+    /// Records invalid arguments as a failed copy. The unit reads them from a file, so no operator sees the error.
+    /// </summary>
     public override void OnRefused(ParseResult parse, Action<string> warn)
     {
         if (parse.GetResult(_track) is not { Implicit: false }) return;

@@ -89,7 +89,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     }
 
     /// <summary>
-    /// The lock file makes the local node report the missing restore points, even if no save ever connects.
+    /// Connects to the cluster. After a failure, it still creates the lock file. That file tells the local node to
+    /// expect increments, and to report that they are missing.
     /// </summary>
     private static async Task<KvClient> ConnectForIncrementAsync(string directory, CtlContext context)
     {

@@ -56,7 +56,10 @@ internal sealed class ImportCommand : CtlCommand
 
     public override bool ServesPrograms => true;
 
-    /// <summary>A small file is mostly configuration. A bulk load would push everything else out of the history.</summary>
+    /// <summary>
+    /// Only a small file counts as a manual change, because it is usually configuration. A bulk load would push
+    /// everything else out of the history.
+    /// </summary>
     public override WriteOrigin OriginOf(ParseResult parse) =>
         parse.GetRequiredValue(_source) is not "-" and var path
         && new FileInfo(SnapshotPath.Of(path)) is { Exists: true, Length: > 0 and <= MaxManualBytes }

@@ -10,7 +10,9 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Data;
 
-/// <summary>The directory or the environment file of `sync`: its records, and the keys that it cannot speak for.</summary>
+/// <summary>
+/// The directory or the environment file of `sync`: its records, and the keys that a prune must spare.
+/// </summary>
 internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
 {
     private const int ShownDoubts = 20;

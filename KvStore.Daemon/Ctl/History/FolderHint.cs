@@ -50,7 +50,7 @@ internal static class FolderHint
         }
         catch (KvException failure) when (failure.Code != KvError.Cancelled)
         {
-            // Without a policy, or while another partition is down, the answer about the key stands alone.
+            // The hint is optional. The search fails without a policy, or while another partition is down.
         }
 
         return null;

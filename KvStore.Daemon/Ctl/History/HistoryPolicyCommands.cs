@@ -97,7 +97,7 @@ internal sealed class HistoryDisableCommand : AdminCommand
             .Any(one => one.HasPrefix(prefix) && one.IsManual == isManual);
         if (exists && !parse.GetValue(_yes)) await Confirmation.AskAsync(context, $"This deletes the past values of {name}. Continue?");
 
-        // Both policies for all keys have the empty prefix, so this would remove the other one.
+        // --all and --manual share the empty prefix. Disabling the one that does not exist would remove the other.
         if (exists || prefix.Length > 0)
             await PolicySurvey.ChangeAsync(client, new ChangeRequest.DisableHistory(prefix), prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);

@@ -73,7 +73,7 @@ internal sealed class RollbackCommand : CtlCommand
             IsPlan = parse.GetValue(_plan.Plan),
             Asks = !parse.GetValue(_plan.Yes),
 
-            // The history may not last until a repeat.
+            // Go on past a changed key, because the history may be trimmed before the user can repeat the rollback.
             SkipsChanged = true,
             Changed = rollback.Changed,
             Risk = rollback.Risk,

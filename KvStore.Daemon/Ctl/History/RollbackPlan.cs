@@ -133,7 +133,10 @@ internal sealed class RollbackPlan(long nowMs)
         }
     }
 
-    /// <summary>The partitions of a node share their room for deletions, so each must have room for all.</summary>
+    /// <summary>
+    /// Returns the <see cref="Risk"/> of these writes. The partitions of a node share their room, so it checks each
+    /// partition's room against the deletions of all.
+    /// </summary>
     private string? RiskOf(List<Undone> written)
     {
         var deletionBytes = (long)ChangeBytes * written.Count(key => key.Wanted is null);

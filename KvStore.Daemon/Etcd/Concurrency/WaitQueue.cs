@@ -92,7 +92,8 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
             {
                 var place = calls.PlaceIn(written, out var isOwner);
 
-                // The caller may rely on the ownership that its lease has got through another call.
+                // Another call with this lease has made it the owner. Return even after a cancellation, because a
+                // withdrawal would take away a lock that the client relies on.
                 if (isOwner && IsShared(written)) return (place, written.Header);
                 var header = isOwner ? written.Header : await AwaitPredecessorsAsync(place, written, end);
                 end.ThrowIfCancellationRequested();

@@ -20,7 +20,10 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
 {
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>An application may cost a TLS handshake, and the last node may come minutes later.</summary>
+    /// <summary>
+    /// The pause between two requests to join grows to this. Each request may cost a TLS handshake, and the node may
+    /// repeat it for minutes, until the last node has started.
+    /// </summary>
     private static readonly TimeSpan s_longestPause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The asked node may first have to find out that a link is blocked.</summary>
@@ -90,7 +93,7 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<ClusterFile> WaitAsync(CancellationToken stop)
     {
-        // The seed node applies to itself, which costs nothing.
+        // The seed node sends the request to itself. That needs no handshake, so its pause does not grow.
         var backoff = new Backoff(s_firstPause, Barrier is null ? s_longestPause : s_firstPause);
         while (true)
         {

@@ -18,7 +18,10 @@ internal sealed class PreferredAddresses(IFileSystem files, KvdConfig config)
 
     private readonly string _path = Path.Combine(config.DataDirectory, FileName);
 
-    /// <summary>HOST:PORT, or empty. No setting may have it, as after `cluster join --address`.</summary>
+    /// <summary>
+    /// The lost DNS name as HOST:PORT, or empty. It is stored in a file, because after `cluster join --address` it is
+    /// in no setting.
+    /// </summary>
     private volatile string _lostName = Stored(files, Path.Combine(config.DataDirectory, FileName));
 
     /// <summary>Clients may use these, whatever the members' addresses are now. Any thread.</summary>
@@ -28,7 +31,10 @@ internal sealed class PreferredAddresses(IFileSystem files, KvdConfig config)
 
     private IEnumerable<string> All => Listed.Prepend(_lostName).Where(address => address.Length > 0).Distinct();
 
-    /// <summary>Returns those that no member has, unless this member has an address that an operator chose.</summary>
+    /// <summary>
+    /// Returns the preferred addresses that no member uses. It returns none if an operator chose this member's present
+    /// address.
+    /// </summary>
     public string[] CandidatesFor(ClusterMember self, Topology topology) => IsChosen(self.Address)
         ? []
         : [.. All.Except(topology.Members.Select(member => member.Address), StringComparer.OrdinalIgnoreCase)];

@@ -30,7 +30,7 @@ internal enum ProbeFinding
 /// <param name="delay">Stands for <see cref="IPlatform.DelayAsync"/>.</param>
 internal sealed class SilentMemberProbes(MemberClient members, Func<TimeSpan, CancellationToken, Task> delay)
 {
-    /// <summary>With so many, the first round finds a majority with another key among up to 63 members.</summary>
+    /// <summary>A majority of 63 members, so that one round can find out that the majority has another key.</summary>
     private const int ProbesPerRound = 32;
 
     private static readonly TimeSpan s_handshakePause = TimeSpan.FromSeconds(1);

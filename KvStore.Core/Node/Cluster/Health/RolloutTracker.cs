@@ -31,7 +31,7 @@ internal sealed class RolloutTracker
         {
             if (status.UptimeMs < RestartTurn.ProvenMs) return;
 
-            // A new program works on this member, so earlier failures say nothing about it.
+            // This member has restarted and runs well. So members that failed before it no longer stop the rollout.
             if (before.AwaitsRestart)
                 foreach (var name in SeenLastBefore(before.Round)) _seen.Remove(name);
         }

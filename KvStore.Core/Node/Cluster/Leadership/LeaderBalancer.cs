@@ -148,8 +148,9 @@ internal sealed class LeaderBalancer(
         third is { Alive: false } && now - third.DownSinceNs > LinkDownNs && peer.SeesAlive(third.Id) && FitnessOf(peer).MayReplace(localHealth.Fitness);
 
     /// <summary>
-    /// Whether the preferred zone has two replicas that are at worst slow. If the other one is fast, it takes over. If
-    /// not, a leader elsewhere would wait as long, and its election would stop the partition for several slow syncs.
+    /// Whether leadership stays in this zone, although a peer in a worse zone is fitter. It does if the zone has two
+    /// replicas with no fault but a slow disk. If the second one is fast, it takes over. If both are slow, a leader
+    /// elsewhere would wait as long for a quorum, and its election would stop the partition for several slow syncs.
     /// </summary>
     private bool StaysInZone(PeerState peer, PeerState? third) => ZoneAdvantageOf(peer) < 0
         && localHealth.Condition is NodeCondition.None or NodeCondition.SlowDisk

@@ -95,7 +95,10 @@ internal sealed class GroupConfigSync(
         }
     }
 
-    /// <summary>Without a leader, any other replica can tell an open one that it was removed.</summary>
+    /// <summary>
+    /// Returns the nodes to ask for a group's configuration: its leader, if there is one. Otherwise an open replica
+    /// asks all live replicas, because any of them may know of its removal.
+    /// </summary>
     private IEnumerable<NodeId> SourcesOf(PartitionId partition, LocalReplica? held)
     {
         if (heartbeats.LeaderHint(partition) is { IsNone: false } leader) return [leader];

@@ -7,9 +7,9 @@ namespace KvStore.Core.Node.Cluster.Moves;
 /// <summary>Decides whether a node keeps the data of a replica that is in no group. The function is pure.</summary>
 internal static class OrphanRule
 {
-    /// <param name="topology">It may be from before the node's absence. It then wants the partition here.</param>
+    /// <param name="topology">If it is from before the node's absence, it still places the partition here.</param>
     /// <param name="group">A committed configuration without the replica.</param>
-    /// <param name="isAlive">A voter that is down replaces nothing, because its disk may be lost.</param>
+    /// <param name="isAlive">Whether a voter is up. Others do not count, because their disks may be lost.</param>
     /// <param name="hasSpace">Whether the disk can take a new share beside all stale replicas.</param>
     public static bool Keeps(
         Topology topology, ClusterMember self, PartitionId partition, RaftConfiguration group,
@@ -24,7 +24,8 @@ internal static class OrphanRule
         var zones = wanted.Select(node => topology.Find(node)?.Zone).ToHashSet();
         if (zones.Contains(self.Zone)) return true;
 
-        // The zone gets no replica for now. That is final only if three other zones get one, or no node returns to it.
+        // The topology places no replica in this zone. That may change, unless three other zones have one, or no node
+        // returns to this zone.
         var lacksZones = ZoneRules.Count(topology.Members) && zones.Count < Topology.ReplicasPerPartition;
         if (!self.IsLeaving) return self.Absence.IsAbsent || lacksZones;
         return lacksZones

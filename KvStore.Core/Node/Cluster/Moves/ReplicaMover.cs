@@ -89,7 +89,7 @@ internal sealed class ReplicaMover(
     {
         var group = held.Status.Configuration;
 
-        // This replica has missed a whole rebuild, so the topology says more about the voters.
+        // This configuration is from before a finished rebuild, so it would report the wrong voters.
         if (group.Voters.Any(voter => topology.IsReleased(voter.Node))) return;
         NodeId[] wanted = [.. topology.ReplicasOf(held.Id)];
         var isElsewhere = group.IsJoint || group.Voters.Length < wanted.Length || group.Voters.Any(voter => !wanted.Contains(voter.Node));

@@ -23,7 +23,7 @@ internal sealed class RebuildController(NodeContext context, Heartbeats heartbea
 
     private readonly DowntimeTracker _downtimes = new();
 
-    /// <summary>The refusal of each member, for as long as it waits for that change. Any thread.</summary>
+    /// <summary>The refused rebuild or return of each member that still waits for it. Any thread.</summary>
     private readonly ConcurrentDictionary<string, Refusal> _refused = new(StringComparer.Ordinal);
 
     private Dictionary<NodeId, ulong> _away = [];
@@ -64,7 +64,7 @@ internal sealed class RebuildController(NodeContext context, Heartbeats heartbea
         ];
         var change = DeadNodePolicy.Next(topology, view, _away, timeoutMs);
 
-        // A refused member is tried again with each one that becomes ready, because together they have smaller shares.
+        // When another member becomes ready, a refused one is retried at once: together they get smaller shares.
         if (change is ChangeRequest.Return back && back.Nodes.All(WaitsForRetry))
             change = DeadNodePolicy.Next(topology, view with { HealthyMs = new Dictionary<NodeId, ulong>() }, _away, timeoutMs);
         return change is ChangeRequest.Rebuild rebuild && rebuild.Nodes.All(WaitsForRetry) ? null : change;

@@ -20,7 +20,10 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
     /// <summary>A new primary measures its rows in steps, because the other retentions wait meanwhile.</summary>
     private const int MaxMeasuredRows = 100_000;
 
-    /// <summary>Up to this size, the history keeps a large revision rather than fall below its floor.</summary>
+    /// <summary>
+    /// When disks are short of space, dropping one large revision could leave less than
+    /// <see cref="HistoryLimit.MinBytes"/>. The history keeps that revision, unless the history is larger than this.
+    /// </summary>
     private const long MaxFloorBytes = 4 * HistoryLimit.MinBytes;
 
     /// <summary>The rows from <see cref="_first"/> on, except the newest. So each row is measured only once.</summary>

@@ -51,7 +51,10 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
         return EtcdHistoryRow.RecordOf(stored.Revision, stored.ExpiresAtMs, stored.Revisions, stored.Lease, stored.Value);
     }
 
-    /// <summary>Adds the etcd revisions. One of the <see cref="DeletedKeys"/> was not read for this change.</summary>
+    /// <summary>
+    /// Adds the etcd revisions to the record, and the change to the row. For one of the <see cref="DeletedKeys"/>, the
+    /// caller passes the previous record.
+    /// </summary>
     public void Put(
         in CommittedEntry entry, byte[] key, byte[]? value, ref RecordInfo info, bool byLease, HistoryRecord? deleted)
     {

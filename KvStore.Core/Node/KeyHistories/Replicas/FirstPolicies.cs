@@ -5,7 +5,10 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.KeyHistories.Replicas;
 
-/// <summary>A manual change right after the bootstrap may come before the retention has logged its policy.</summary>
+/// <summary>
+/// Makes a new partition log its history policies before its first manual change. The retention logs them too, but that
+/// may be too late for a change right after the bootstrap.
+/// </summary>
 internal struct FirstPolicies
 {
     private Term _loggedIn;

@@ -51,7 +51,7 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
     {
         var (bytes, limit) = (_usage.OrdinaryHistoryBytes, _usage.KeyHistoryLimit);
 
-        // Whatever was dropped since the search may have been returned changes, or their originals.
+        // A trim may have dropped returned changes or their originals. Assume that it has, until the next search.
         _usage.ReturnedBytes = Math.Clamp(_usage.ReturnedBytes + Math.Min(0, bytes - _bytes), 0, bytes / 2);
         _bytes = bytes;
         var total = bytes + others.Sum(other => other.OrdinaryHistoryBytes);
@@ -62,7 +62,8 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
         var isReduced = limit < context.Options.HistoryBytes;
         _usage.IsKeyHistoryReduced = isReduced && Counted > share * 3 / 4;
 
-        // A rollback takes about four times its values from the disks, so their limit falls by half of them.
+        // A rollback uses about four bytes of disk for each byte that it restores. That lowers the limit of the disks
+        // by half a byte, so twice the remaining room can return.
         var onDisks = Counted <= floor ? long.MaxValue : 2 * (ShareOf(ofDisks) - Counted);
         var returningRoom = Math.Min((2 * share) - bytes, onDisks);
         _usage.KeyHistoryRoom = new HistoryRoom(Math.Max(0, share - Counted), Math.Max(0, returningRoom));

@@ -9,7 +9,10 @@ internal sealed class PolicyTrim(long agedMs)
     /// <summary>The time up to which changes go because of their size.</summary>
     private long _lastMs;
 
-    /// <summary>How much must go of that very time. One entry may have most of a history.</summary>
+    /// <summary>
+    /// How many bytes must still go of the changes at exactly <see cref="_lastMs"/>. Dropping them all could empty the
+    /// history, because one entry may have written most of it.
+    /// </summary>
     private long _lastBytes;
 
     /// <param name="parts">The <see cref="KeyHistoryHead.Parts"/> of all its keys.</param>

@@ -146,7 +146,7 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     {
         if (IsOrphanOf(policy) || Items[^1].TimeMs <= cutoff.ChangedMs) return Items.Count;
 
-        // A manual history does not learn when a program ends the last value.
+        // A manual history ignores the lifetime of the last value, because a program may have replaced it unseen.
         if (Math.Max(Items[^1].TimeMs, IsManual ? 0 : LiveUntilMs) <= cutoff.EndedMs) return Items.Count;
 
         // A value ages from its replacement on, however long it was current.

@@ -70,7 +70,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         var lookup = view.Records.Find(head.Key, includeOverlay: false, valueBytes, out var info, out var value);
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, NowMs);
 
-        // A tombstone tells of a program, too, until it is collected.
+        // A tombstone also shows that a program has changed the key, until garbage collection removes it.
         if (!head.IsOutdated(lookup == Lookup.Absent ? 0 : info.Revision.Version.Index.Value, NowMs)) return history;
         _bytes += stored?.Value?.Length ?? 0;
         var present = stored is { Lease: 0 } ? PlannedKeyHistory.BaselineOf(stored, HistoryPolicy.Manual) : null;
@@ -124,7 +124,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         var shownMs = clock.ClockMs != 0 ? clock.ClockMs : isMerged ? stored.Revision.WallMs : stored.TimeMs;
         var (earliestMs, latestMs) = jumps.RangeOf(shownMs, clockMs);
 
-        // A node that has started alone continues the log time that it had. The write came between that and its merge.
+        // The write's node had started alone, so its clock is unconfirmed. The write happened between that node's last
+        // log time and the merge.
         if (clock.IsUnconfirmed && isMerged)
         {
             (earliestMs, latestMs) = (jumps.RangeOf(stored.Revision.WallMs, clockMs).EarliestMs, Latest(stored.TimeMs));

@@ -22,7 +22,9 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     private Dictionary<ReadOnlyMemory<byte>, Planned>? _byKey;
     private KeyHistorySize _size;
 
-    /// <summary>Beyond this, the entry notes only the sizes of the values that it replaces first.</summary>
+    /// <summary>
+    /// How many more bytes of old values the entry may copy as baselines. After that, it records only their sizes.
+    /// </summary>
     private int _baselineRoom = HistoryPolicy.BaselineBytes;
     private HistoryPolicies? _trimmed;
 
@@ -172,7 +174,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         };
     }
 
-    /// <param name="clock">Its time follows the change, if it has one.</param>
+    /// <param name="clock">If this note has a time, that is stored after the change.</param>
     private static void Append(
         IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, HistoryPolicy policy, RecordedChange change,
         KeyHistoryNote clock)
@@ -191,7 +193,10 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         KeyHistoryState.Put(store, entry, head.KeyOf(slot), value.Written);
     }
 
-    /// <summary>Without its head, nothing shows that a key has changed, so the policies must say it.</summary>
+    /// <summary>
+    /// Drops the old changes of a key. If all go, no trace of them is left, so the policy must record that its history
+    /// is complete only from a later time.
+    /// </summary>
     private void Trim(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, KeyHistoryCutoff cutoff)
     {
         var current = _trimmed ?? policies;

@@ -126,7 +126,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         _nextDueNs = long.MaxValue;
         var left = RevocationsPerTick;
 
-        // Renewals wait behind a large entry. A revocation then waits for them, for at most a second.
+        // A slow entry may have delayed renewals. Revocations then wait for them, for at most a second.
         var dueByNs = replica.Applies.LastLongWaitNs > nowNs - SecondNs ? nowNs - GraceNs : nowNs;
         foreach (var timer in _timers.Values)
         {

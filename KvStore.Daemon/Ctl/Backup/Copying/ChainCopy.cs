@@ -37,7 +37,9 @@ internal sealed class ChainCopy(SnapshotChain chain, Rclone remote, Dictionary<s
         return summary;
     }
 
-    /// <summary>Local damage to a copied file does not stop the files after it.</summary>
+    /// <summary>
+    /// Summarizes a file that the remote has. It ignores local damage, so that later files are still copied.
+    /// </summary>
     private static FileSummary Skim(ChainFile file) => FileSummary.Read(file, default) with { Failure = null };
 
     /// <summary>Returns false if the top level of the remote contradicts the earlier run.</summary>

@@ -138,7 +138,7 @@ internal sealed class DirectoryCopy(
             if (isDue()) break;
         }
 
-        // The next run must find a conflict again.
+        // After a problem, record no progress, so that the next run compares the chain and reports it again.
         _lastFiles[NameOf(chain)] = problem is null ? copy.LastFile : "";
         return uploaded == files.Count;
     }

@@ -62,7 +62,8 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
             saved++;
             if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) plan.Want(put, overwrites);
 
-            // Under a prefix, an expired record is rightly absent, and a merge wants no change of an existing key.
+            // The saved record has expired. Report that only if it should replace a record, or is the one requested
+            // key.
             else if (plan.Has(put.Key.Span) ? overwrites : IsOneKey) plan.SkipExpired(put.Key.Span);
             else plan.Keep(put.Key.Span);
         }

@@ -80,7 +80,9 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
         context.Say($"kvctl: {problem}, so it is ignored");
     }
 
-    /// <summary>The exact time of a restore point names it, whatever the clocks were.</summary>
+    /// <summary>
+    /// Refuses a choice that a wrong clock makes ambiguous. The exact time of a restore point is never ambiguous.
+    /// </summary>
     private void CheckDates(ChainFile point, SnapshotChain chain, SnapshotChain[] chains, long timeMs)
     {
         if (point.TimeMs == timeMs || timeMs > NowMs) return;

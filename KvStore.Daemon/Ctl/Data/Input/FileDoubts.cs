@@ -32,7 +32,9 @@ internal static class FileDoubts
     private static readonly PathPatterns s_templates =
         new([".env.example", ".env.sample", ".env.template", ".env.dist"]);
 
-    /// <summary>Their settings are examples or labels.</summary>
+    /// <summary>
+    /// Documents, samples and translations. What looks like a secret in them is an example or a label.
+    /// </summary>
     private static readonly PathPatterns s_texts = new(
     [
         "*.md", "*.rst", "*.adoc", "README*", "*.example", "*.example.*", "*.sample", "*.sample.*", "*.dist",
@@ -85,7 +87,10 @@ internal static class FileDoubts
         return "is encrypted with a passphrase, so no identity can decrypt it: encrypt it with 'age -R'";
     }
 
-    /// <summary>A locked clone is never meant, and a file with the name of a secret needs age.</summary>
+    /// <summary>
+    /// Whether the user seems to store this ciphertext on purpose. That of git-crypt comes from a locked clone by
+    /// mistake, and a file that is named like a secret should use age.
+    /// </summary>
     private static bool IsMeant(string name, ForeignCiphertext ciphertext) =>
         ciphertext != ForeignCiphertext.GitCrypt && s_declaredCiphertext.Match(name, isDirectory: false)
         && !SecretKeys.Matches(Encoding.UTF8.GetBytes(name));
@@ -104,7 +109,10 @@ internal static class FileDoubts
         return !s_texts.Match(path, isDirectory: false) && IsPlainSecret(name, text);
     }
 
-    /// <summary>Such as the file PASSWORD_MIN_LENGTH. A file in a folder of secrets is none.</summary>
+    /// <summary>
+    /// Whether a file is empty, or only named like a secret, as PASSWORD_MIN_LENGTH is. A file whose folder suggests
+    /// the secret is not excused.
+    /// </summary>
     private static bool IsLookAlike(string name, string text) => text.Length == 0
         || (EnvironmentSyntax.IsName(name) && SecretKeys.Matches(Encoding.UTF8.GetBytes(name))
             && IsSetting(text) && SecretSetting.IsHarmless(name, text));

@@ -54,7 +54,7 @@ internal sealed class SparseCheckouts(string source, CancellationToken cancellat
         }
         catch (IOException failure)
         {
-            // git refuses another user's repository, because its configuration could run programs.
+            // git may have refused another user's repository. Read the patterns without it.
             var patterns = PatternsOf(root);
             var cause = $"a sparse checkout may lack files, and git cannot list them ({failure.Message})";
             return path => patterns?.Select(Below(root, path), isDirectory: false) == false ? cause : null;

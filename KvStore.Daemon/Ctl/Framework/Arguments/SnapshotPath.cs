@@ -33,7 +33,7 @@ internal static partial class SnapshotPath
         {
             var chains = SnapshotDirectory.Chains(directory);
 
-            // The folders of increments may be unreadable, too.
+            // List the increments now, so that an unreadable folder gets the error below.
             foreach (var chain in chains) _ = chain.Increments;
             return chains.Length > 0 ? chains
                 : throw new UsageException($"'{directory}' has no snapshot that 'kvctl snapshot save' has named");

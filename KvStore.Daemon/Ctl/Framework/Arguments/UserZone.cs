@@ -34,7 +34,7 @@ internal static partial class UserZone
         (zone.IsDaylightSavingTime(moment) ? zone.DaylightName : zone.StandardName)
             .Equals(abbreviation, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>A zone file ends with its rule.</summary>
+    /// <summary>Whether a zone's name or file means UTC. The last line of a zone file has its POSIX rule.</summary>
     private static bool IsUtc(string name)
     {
         if (!name.StartsWith('/')) return UtcName().IsMatch(name);

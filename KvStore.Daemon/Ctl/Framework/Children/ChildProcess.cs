@@ -165,7 +165,7 @@ internal static class ChildProcess
         foreach (var (name, value) in context.Settings.Inherited) Set(variables, name, value);
         foreach (var (name, value) in added) Set(variables, name, value);
 
-        // The command writes as a program. The variable of a lock says that already.
+        // Mark the command's writes as those of a program, unless the user has chosen, or a lock implies it.
         var isDecided = context.Streams.Environment(GlobalOptions.ManualVariable) is { Length: > 0 }
             || added.Any(variable => variable.Name == HeldLock.Variable);
         if (!isDecided) Set(variables, GlobalOptions.ManualVariable, "false");

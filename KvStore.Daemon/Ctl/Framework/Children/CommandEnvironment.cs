@@ -116,7 +116,10 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
             "move the key, and read it with 'kvctl get'");
     }
 
-    /// <summary>Counts the stored bytes, because a scan ends at that limit and leaves records out.</summary>
+    /// <summary>
+    /// Returns the records by the names of their variables. It checks the limit against the stored bytes, because the
+    /// scan has stopped at that limit and may have left records out.
+    /// </summary>
     private SortedDictionary<string, ScanRecord> ByName(IEnumerable<IEnumerable<ScanRecord>> records)
     {
         var (named, total) = (new SortedDictionary<string, ScanRecord>(StringComparer.Ordinal), 0);

@@ -74,7 +74,10 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
         return name;
     }
 
-    /// <summary>--map-names calls the key NAME.age NAME_AGE. It also is NAME, unless an added key has that name.</summary>
+    /// <summary>
+    /// With --map-names, the key NAME.age becomes NAME_AGE. This returns NAME as its second name, or null if another
+    /// key has that name.
+    /// </summary>
     public string? SecondNameOf(in ScanRecord record) =>
         maps && StemOf(record) is { Length: > 0 } stem && !_unmapped.ContainsKey(Mapped(stem)) ? Mapped(stem) : null;
 

@@ -31,7 +31,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>What the user risks by interrupting a plan that skips changed keys.</summary>
     public string? Risk { get; init; }
 
-    /// <summary>Whether it names the rollback that undoes it, and warns if that cannot.</summary>
+    /// <summary>Whether it prints the rollback that undoes the plan, and warns if that would be incomplete.</summary>
     public bool OffersUndo { get; init; }
 
     /// <summary>Lists the changes, and writes them. By default, it stops at a key that has changed.</summary>

@@ -18,7 +18,9 @@ internal static partial class SecretKeys
     public static Option<bool> Option() =>
         Parameters.Flag("--show-secrets", "on a terminal, also show the values whose keys look like secrets");
 
-    /// <summary>Output for programs is never masked.</summary>
+    /// <summary>
+    /// Whether secrets are masked: only in text for a terminal, and unless the user asks to see them.
+    /// </summary>
     public static bool AreMasked(bool isAsked, CtlContext context) =>
         !isAsked && context.Streams.OutIsTerminal && !context.Settings.Json;
 

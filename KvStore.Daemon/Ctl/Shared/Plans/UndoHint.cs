@@ -24,7 +24,7 @@ internal sealed class UndoHint(byte[] prefix, KeyHistoryReply? before)
         {
             if (!IsRecorded || _firstMs == long.MaxValue) return "";
 
-            // The clocks of two primaries differ a little, and a revision may be ahead of all clocks.
+            // Take the earlier time: the clocks of primaries differ a little, and a revision may be ahead of them all.
             var time = DocumentWriter.MomentText(Math.Min(before!.ClockMs, _firstMs - 1));
             return "The next command also undoes later changes under the prefix. With --plan, it only lists them.\n"
                 + $"To undo: kvctl rollback --prefix {KeyEncoding.ForShell(prefix)} --to {time}\n";

@@ -34,7 +34,10 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
         else if (!takesRevision) throw new UsageException($"{option} needs a time here, because a revision belongs to one key");
     }
 
-    /// <summary>An age counts from the cluster's clock, which dates the changes. Another time is read by this host's clock.</summary>
+    /// <summary>
+    /// Parses a revision, an age or a time. An age counts back from the cluster's clock, which dates the changes. A
+    /// time is interpreted by this host's clock.
+    /// </summary>
     /// <param name="name">A key or a prefix that the user may read.</param>
     /// <exception cref="UsageException">The time is in the future.</exception>
     public static async Task<HistoryPoint> OfAsync(string option, string text, KvClient client, byte[] name, CtlContext context)
@@ -129,7 +132,10 @@ internal sealed record HistoryPoint(long TimeMs, string? Version)
             "give a revision from 'kvctl history show KEY', or use a backup: 'kvctl snapshot export DIRECTORY KEY --at TIME'");
     }
 
-    /// <summary>An expiry goes by the clock of its time, which may have been behind by as much as its change is in doubt.</summary>
+    /// <summary>
+    /// Returns the change if its record had not expired at this point, or else null. It throws if a clock jump leaves
+    /// that in doubt.
+    /// </summary>
     private RecordedChange? IfLive(KeyHistory history, RecordedChange last)
     {
         if (last.IsLiveAt(TimeMs)) return last;

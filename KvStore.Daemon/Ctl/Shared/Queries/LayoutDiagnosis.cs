@@ -9,7 +9,9 @@ namespace KvStore.Daemon.Ctl.Shared.Queries;
 /// <summary>Finds risks in how the data is spread over partitions, zones and teams.</summary>
 internal static class LayoutDiagnosis
 {
-    /// <summary>A smaller partition is copied in a moment, and the memory of empty ones may outweigh it.</summary>
+    /// <summary>
+    /// A smaller partition is never reported as dominant. It is copied in a moment, and such small sizes are imprecise.
+    /// </summary>
     private const ulong MinDominantBytes = 32 << 20;
 
     /// <summary>A regrouping pays if it leaves no more than this share of the fatal pairs.</summary>

@@ -22,7 +22,10 @@ internal sealed record PolicySurvey(IReadOnlyList<HistoryPolicy> Policies, ulong
             (ulong)pages.Sum(page => (long)page.Bytes));
     }
 
-    /// <summary>Returns the ordinary policies of one partition, as limits without times.</summary>
+    /// <summary>
+    /// Returns the prefix and the limits of each policy but the manual one. It asks only one partition, and leaves out
+    /// since when each history is complete.
+    /// </summary>
     public static async Task<HistoryPolicies> RulesAsync(KvClient client, CancellationToken cancellation)
     {
         var reader = await client.HistoryReaderAsync(cancellation, includesManual: false);
