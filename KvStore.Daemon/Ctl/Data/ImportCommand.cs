@@ -42,7 +42,7 @@ internal sealed class ImportCommand : CtlCommand
         },
         otherwise: null);
 
-    public ImportCommand() : base("import", "import records from kvd, etcd, Consul or an env file", "kvctl import users.jsonl")
+    public ImportCommand() : base("import", "import records from kvd, etcd, Consul or env files", "kvctl import users.jsonl")
     {
         Arguments.Add(_source);
         _format.CompletionSources.Clear();

@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster repair'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -70,7 +70,6 @@ _kvctl() {
         --weight) return ;;
         --prefer-zone) return ;;
         --lost) _kvctl_offer nodes; return ;;
-        --partition) return ;;
         --only-token) return ;;
         --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
         --expires) return ;;
@@ -91,9 +90,10 @@ _kvctl() {
         --keys) return ;;
         --value-size) return ;;
         --zipf) return ;;
+        --partition) return ;;
     esac
     case "$path" in
-        '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top du leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
+        '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node snapshot token explain top du leases doctor check bench repair gc help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --age-identity --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --yes --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -122,14 +122,14 @@ _kvctl() {
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster') words='init join invite replace leave rebalance repair recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster') words='init join invite replace leave rebalance rebuild recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster init') words='--size --partitions --address --secured --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster join') words='--address --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster invite') words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster replace') asks=nodes words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster leave') asks=nodes words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster rebalance') words='--plan --detach --weight --zone --prefer-zone --no-prefer-zone --regroup --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster repair') words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster rebuild') words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster recover') words='--lost --plan --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster acknowledge') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster rotate-key') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -152,10 +152,6 @@ _kvctl() {
         'node safe-to-wipe') asks=nodes words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'node drain') asks=nodes words='--undo --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'node admit') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'repair') asks=nodes words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'gc') words='why forget --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'gc why') asks=keys words='--key-base64 --partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot') words='save info verify restore export drill list copy --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -178,6 +174,10 @@ _kvctl() {
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'repair') asks=nodes words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'gc') words='why forget --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'gc why') asks=keys words='--key-base64 --partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'help') words='add batch bench check cluster completion conflicts delete doctor du edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'schema') words='kvd.accept/1 kvd.activity/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.sizes/1 kvd.snapshot-chain/1 kvd.snapshot-copy/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

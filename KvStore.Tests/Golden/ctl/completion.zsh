@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster repair'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -62,7 +62,6 @@ _kvctl() {
         --weight) return ;;
         --prefer-zone) return ;;
         --lost) compadd -- ${(f)"$(_kvctl_ask nodes "$PREFIX")"}; return ;;
-        --partition) return ;;
         --only-token) return ;;
         --role) compadd -- backup monitor read write; return ;;
         --expires) return ;;
@@ -83,6 +82,7 @@ _kvctl() {
         --keys) return ;;
         --value-size) return ;;
         --zipf) return ;;
+        --partition) return ;;
     esac
     case "$place" in
         '') offers=(
@@ -94,7 +94,7 @@ _kvctl() {
             'batch:apply several writes and checks atomically'
             'outcome:check if a write was applied; abort it if not'
             'export:export records as JSON lines or an env file'
-            'import:import records from kvd, etcd, Consul or an env file'
+            'import:import records from kvd, etcd, Consul or env files'
             'sync:make a prefix equal to a directory or an env file'
             'edit:edit a value in your editor'
             'history:record and show who changed keys'
@@ -108,8 +108,6 @@ _kvctl() {
             'cluster:bootstrap, resize and inspect the cluster'
             'op:track, cancel or pause membership and rebalance operations'
             'node:prepare a node for maintenance'
-            'repair:compare all replicas now; replace corrupt ones'
-            'gc:inspect the garbage collection of tombstones'
             'snapshot:back up and restore the cluster'\''s data'
             'token:manage client access tokens'
             'explain:show a key'\''s partition and its replicas'\'' state'
@@ -119,6 +117,8 @@ _kvctl() {
             'doctor:check this host and the cluster for risks'
             'check:run a health check for Nagios or Icinga'
             'bench:benchmark throughput and latency'
+            'repair:compare all replicas now; replace corrupt ones'
+            'gc:inspect the garbage collection of tombstones'
             'help:show help for a command'
             'version:print the version of kvctl'
             'schema:print the JSON Schema of a --json document'
@@ -551,9 +551,9 @@ _kvctl() {
             'replace:print an invitation for a replacement node'
             'leave:move a node'\''s replicas away and remove the node'
             'rebalance:redistribute replicas across the nodes'
-            'repair:rebuild the replicas of all nodes that are down'
+            'rebuild:rebuild the replicas of all nodes that are down'
             'recover:force recovery after a permanent loss of quorum'
-            'acknowledge:clear the rollback alarm'
+            'acknowledge:clear the report that a node ran on an old copy'
             'rotate-key:rotate the cluster'\''s TLS key'
             'finalize-upgrade:enable the features of the new release'
             'status:show the health of the cluster and its nodes'
@@ -644,7 +644,7 @@ _kvctl() {
             '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
-        'cluster repair') offers=(
+        'cluster rebuild') offers=(
             '--plan:dry run\: show how much data would move, and change nothing'
             '--detach:return at once, without waiting for the operation to finish'
             '--help:show help'
@@ -865,46 +865,6 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node admit') offers=(
-            '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
-            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
-            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
-            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
-            '--no-color:disable coloured output (env NO_COLOR)'
-            ) ;;
-        'repair') asks=nodes offers=(
-            '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
-            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
-            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
-            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
-            '--no-color:disable coloured output (env NO_COLOR)'
-            ) ;;
-        'gc') offers=(
-            'why:show what blocks garbage collection of tombstones'
-            'forget:stop keeping tombstones for a removed node'
-            '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
-            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
-            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
-            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
-            '--no-color:disable coloured output (env NO_COLOR)'
-            ) ;;
-        'gc why') asks=keys offers=(
-            '--key-base64:KEY is base64-encoded'
-            '--partition:check only this partition'
-            '--help:show help'
-            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
-            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
-            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
-            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
-            '--no-color:disable coloured output (env NO_COLOR)'
-            ) ;;
-        'gc forget') offers=(
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1177,6 +1137,46 @@ _kvctl() {
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--zipf:Zipf exponent of the key distribution; 0 is uniform (default 0)'
             '--no-fill:do not preload the keys; gets may then miss'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'repair') asks=nodes offers=(
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'gc') offers=(
+            'why:show what blocks garbage collection of tombstones'
+            'forget:stop keeping tombstones for a removed node'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'gc why') asks=keys offers=(
+            '--key-base64:KEY is base64-encoded'
+            '--partition:check only this partition'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'gc forget') offers=(
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
