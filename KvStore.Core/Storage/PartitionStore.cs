@@ -45,7 +45,7 @@ public sealed class PartitionStore : IRecordWriter
         _engine = engine;
         Id = record.Id;
         Overlay = new PartitionOverlay(this, _gate);
-        Prefixes = new IndexedPrefixes(() => engine.Prefixes.Consider(this));
+        Prefixes = new IndexedPrefixes(engine.Prefixes, this);
         _configuration = record.Configuration!;
         _frozenThrough = record.Applied.Index;
         _newestPerishable = record.Applied.Index.Value;
@@ -190,7 +190,7 @@ public sealed class PartitionStore : IRecordWriter
         var view = View;
         var overlayThrough = view.Overlays is [var newest, ..] ? newest.Published.Index : LogIndex.Zero;
         var applied = view.Active.Published.Index;
-        return !(includeOverlay && (view.Detached is not null || overlayThrough > applied)) && Prefixes.Excludes(prefixHash, view.Generation, applied);
+        return !(includeOverlay && (view.Detached is not null || overlayThrough > applied)) && Prefixes.Excludes(prefixHash, view, applied);
     }
 
     /// <summary>Pins the applied state. Any thread.</summary>

@@ -128,7 +128,7 @@ internal sealed unsafe class ReadContext
     public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs = null)
     {
         var prefix = nowMs is null ? null : KeyPrefixes.DeepestOf(start, end);
-        var isExcluded = prefix is { } hash && _store!.Prefixes.Excludes(hash, _view!.Generation, _state.Index);
+        var isExcluded = prefix is { } hash && _store!.Prefixes.Excludes(hash, _view!, _state.Index);
         var cursor = Open(start, end, includeOverlay, nowMs, isExcluded);
         if (prefix is not null && !isExcluded && !cursor.IsValid) _store!.Prefixes.OnMiss(_view!.Generation);
         return cursor;

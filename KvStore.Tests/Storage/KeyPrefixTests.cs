@@ -1,9 +1,7 @@
-using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Table;
 using KvStore.Tests.Releases;
-using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 
@@ -62,16 +60,7 @@ internal sealed class KeyPrefixTests
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
     public void A_prefix_is_found_in_the_tables_of_a_release(string commit)
     {
-        using var release = new Release(commit);
-        var disk = new SimDisk(1);
-        disk.CreateDirectory(SimEngine.Directory);
-        foreach (var path in Directory.GetFiles(release.PathOf("n1/store")))
-        {
-            using var file = disk.Open($"{SimEngine.Directory}/{Path.GetFileName(path)}", FileOpenMode.CreateNew);
-            file.Write(0, File.ReadAllBytes(path));
-        }
-
-        using var sim = new SimEngine(1, disk);
+        using var sim = SimEngine.OfRelease(commit);
         var all = sim.Engine.Partitions.SelectMany(store => KeysOf(store, "", "")).Where(key => key.StartsWith("tables/", StringComparison.Ordinal)).ToList();
         all.Count.ShouldBeGreaterThan(5);
         sim.Engine.Partitions.SelectMany(store => KeysOf(store, "tables/", "tables0")).ShouldBe(all);

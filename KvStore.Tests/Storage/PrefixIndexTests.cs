@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Core.Storage.Prefixes;
 using KvStore.Core.Storage.Table;
 using NUnit.Framework;
 using Shouldly;
@@ -98,6 +99,21 @@ internal sealed class PrefixIndexTests
         Build(store);
         Excludes(store, "x/").ShouldBeTrue();
         List(neighbor, "kept/").ShouldBe(["kept/key"], "its bits were cleared with those of the column");
+    }
+
+    [Test]
+    public void The_simulation_finds_a_wrong_exclusion_without_a_disk_call([Values] bool isFlushed)
+    {
+        var store = Create(1);
+        Put(store, "a/b");
+        if (isFlushed) _sim.Engine.FlushAll();
+        store.Prefixes.BeginBuild(new PrefixColumn(new ulong[64], 0));
+        store.Prefixes.EndBuild(store.Generation, store.Applied.Index);
+        var calls = _sim.Disk.Steps;
+        Excludes(store, "x/").ShouldBeTrue();
+        Should.Throw<InvariantException>(() => Excludes(store, "a/")).Message.ShouldContain("hides 'a/b'");
+        Should.Throw<InvariantException>(() => List(store, "a/"));
+        _sim.Disk.Steps.ShouldBe(calls);
     }
 
     /// <summary>Builds run in steps, between writes, flushes, restarts and snapshots. Two of the partitions share a column.</summary>

@@ -1,5 +1,8 @@
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation;
+using KvStore.Tests.Simulation.Checkers;
 using Shouldly;
 
 namespace KvStore.Tests.Storage;
@@ -15,6 +18,7 @@ internal sealed class SimEngine : IDisposable
         Disk = disk ?? new SimDisk(seed);
         Scheduler = new SimScheduler(seed);
         Engine = StorageEngine.Open(Disk, Directory, options ?? SmallOptions, Scheduler, Scheduler, Listener);
+        Engine.Prefixes.OnExclusion = new ExclusionChecker(Disk, Invariant.Fail).Check;
     }
 
     public static StorageOptions SmallOptions => new()
@@ -41,6 +45,16 @@ internal sealed class SimEngine : IDisposable
     public RecordingListener Listener { get; }
 
     public StorageEngine Engine { get; }
+
+    /// <summary>Opens a copy of the store that a release has recorded for its first node.</summary>
+    public static SimEngine OfRelease(string commit)
+    {
+        using var release = new Release(commit);
+        var disk = new SimDisk(1);
+        foreach (var path in System.IO.Directory.GetFiles(release.PathOf("n1/store")))
+            disk.SetContent($"{Directory}/{Path.GetFileName(path)}", File.ReadAllBytes(path));
+        return new SimEngine(1, disk);
+    }
 
     /// <summary>Closes the engine. Readers must have released their pins by then.</summary>
     public void Dispose()

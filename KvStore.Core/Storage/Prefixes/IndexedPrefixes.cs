@@ -4,8 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Prefixes;
 
 /// <summary>What the <see cref="PrefixIndex"/> knows of one partition. Any thread.</summary>
-/// <param name="onMisses">Called whenever the number of <see cref="Misses"/> has doubled.</param>
-internal sealed class IndexedPrefixes(Action onMisses)
+internal sealed class IndexedPrefixes(PrefixIndex index, PartitionStore store)
 {
     private const int FewestMisses = 16;
 
@@ -38,12 +37,18 @@ internal sealed class IndexedPrefixes(Action onMisses)
     public bool Covers(Generation generation) => _coverage is { Column.IsFull: false } known && known.Generation == generation;
 
     /// <summary>Whether an applied state has no live key with a prefix. The caller must have read that state before.</summary>
-    public bool Excludes(ulong prefixHash, Generation generation, LogIndex applied) =>
-        _coverage is { } known && known.Generation == generation && applied >= known.Since && known.Column.Excludes(prefixHash);
+    public bool Excludes(ulong prefixHash, View view, LogIndex applied)
+    {
+        if (_coverage is not { } known || known.Generation != view.Generation || applied < known.Since) return false;
+        if (!known.Column.Excludes(prefixHash)) return false;
+        index.OnExclusion?.Invoke(store.Id, view, applied, prefixHash);
+        return true;
+    }
 
     /// <summary>A scan has found nothing, and the index did not know that.</summary>
     public void OnMiss(Generation generation)
     {
-        if (!Covers(generation) && Interlocked.Increment(ref _misses) is >= FewestMisses and var misses && BitOperations.IsPow2(misses)) onMisses();
+        if (!Covers(generation) && Interlocked.Increment(ref _misses) is >= FewestMisses and var misses && BitOperations.IsPow2(misses))
+            index.Consider(store);
     }
 }

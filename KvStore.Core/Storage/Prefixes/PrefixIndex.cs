@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
+using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Prefixes;
 
@@ -30,6 +31,9 @@ internal sealed class PrefixIndex(long bytes, Action wake) : IDisposable
     private Build? _build;
 
     private sealed record Build(PartitionStore Store, PrefixColumn Column, PinnedRecords Records);
+
+    /// <summary>Simulations check each exclusion. They get the state that was asked, and the prefix's hash.</summary>
+    public Action<PartitionId, View, LogIndex, ulong>? OnExclusion { get; set; }
 
     /// <summary>Asks for a build of a partition, if it is worthwhile. Any thread.</summary>
     public void Consider(PartitionStore store)

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Simulation.Hosts;
 
@@ -20,6 +21,9 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
     private Action? _beforeClose;
 
     public KvNode? Node { get; private set; }
+
+    /// <summary>Checks the store that was opened last.</summary>
+    public ExclusionChecker? Exclusions { get; private set; }
 
     private SimHost Host => process.Host;
 
@@ -52,6 +56,9 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
             throw;
         }
 
+        // The failure is an event of its own, because the node would turn an exception into an error reply.
+        Exclusions = new(Host.Disk, wrong => cluster.World.After(0, () => Invariant.Fail($"{Host.Name}: {wrong}")));
+        _opened.Storage.Prefixes.OnExclusion = Exclusions.Check;
         _opened.Learned = newer => process.Enter(() => callbacks.Learned(newer));
         Node = _opened;
     }
