@@ -15,7 +15,8 @@ namespace KvStore.Core.Storage.Compaction;
 internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, TableSequence tables, TableTree tree) : IDisposable
 {
     private readonly List<PartitionRecord> _kept = [];
-    private RecordCursor? _cursor;
+    private readonly MergeInvariants _invariants = new(plan, version);
+    private MergeCursor? _cursor;
     private PartitionId _partition;
     private PartitionRecord? _record;
     private bool _hasRecord;
@@ -41,10 +42,17 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
         for (long read = 0; read < bytes; _cursor.Next())
         {
             if (!_cursor.IsValid) return true;
-            read += _cursor.Key.Length + _cursor.ValueBytes + RecordHeader.MaxBytes;
-            var info = _cursor.Info;
-            if (IsDropped(_cursor.Key, _cursor.Index, info)) continue;
-            tables.Add(_cursor.Key, _cursor.Index, info, IsExpired(info) ? [] : _cursor.Value);
+            var key = _cursor.Key;
+            var (index, info) = (_cursor.Index, _cursor.Info);
+            read += key.Length + _cursor.ValueBytes + RecordHeader.MaxBytes;
+            if (IsDropped(key, index, info))
+            {
+                _invariants.OnDropped(key, index, info, _record);
+                continue;
+            }
+
+            _invariants.OnKept(key);
+            tables.Add(key, index, info, IsExpired(info) ? [] : _cursor.Value);
         }
 
         return false;
@@ -53,8 +61,11 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
     /// <summary>Makes the tables durable. Returns the edit that replaces the inputs by them.</summary>
     public VersionEdit Complete()
     {
+        _invariants.CheckRead(_cursor!.Shadowed);
+        var outputs = tables.Complete();
+        _invariants.CheckWritten(outputs);
         var edit = new VersionEdit();
-        foreach (var table in tables.Complete()) edit.Added.Add((plan.TargetLevel, table));
+        foreach (var table in outputs) edit.Added.Add((plan.TargetLevel, table));
         edit.Removed.AddRange(plan.Inputs.Select(table => table.Info.FileNumber));
         return edit;
     }

@@ -163,6 +163,7 @@ internal sealed class CompactionWorker : IWorkItem
         {
             while (Pick() is { } plan)
             {
+                PlanInvariants.CheckStart(plan, _tree.Current, _tree.Running);
                 if (!plan.IsMove)
                 {
                     foreach (var table in plan.Inputs) table.IsBusy = true;
@@ -203,6 +204,7 @@ internal sealed class CompactionWorker : IWorkItem
     private void Commit(CompactionJob job)
     {
         var edit = job.Complete();
+        lock (_tree.Lock) PlanInvariants.CheckResult(job.Plan, _tree.Current, edit.Added.Select(added => added.Table));
         var isSinking = job.Plan.Inputs.Any(CompactionPicker.IsToSink);
         _engine.Commit(edit, tables =>
         {

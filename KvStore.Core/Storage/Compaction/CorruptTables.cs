@@ -97,7 +97,7 @@ internal sealed class CorruptTables(TableTree tree, IScheduler scheduler, Func<P
         var isWhole = true;
         foreach (var partition in tree.AliveIn(table))
         {
-            var corruption = CorruptionOf(table, partition);
+            var corruption = table.Mismatch ?? CorruptionOf(table, partition);
             isWhole &= corruption is null;
             find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);
         }

@@ -14,6 +14,7 @@ internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequen
 {
     private TableSequence? _tables;
     private RecordCursor? _cursor;
+    private KeyOrder _order = new();
     private int _part;
     private byte _space;
 
@@ -32,6 +33,7 @@ internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequen
             if (_cursor is null && !OpenNext()) return true;
             if (_cursor!.IsValid)
             {
+                Invariant.Check(_order.TryAdvance(_cursor.Key), "the keys of a flush strictly ascend");
                 if (!StorageKey.HasEnded(_cursor.Key, _cursor.Info, parts[_part].State.TimeMs))
                     _tables.Add(_cursor.Key, _cursor.Index, _cursor.Info, _cursor.Value);
                 _cursor.Next();
@@ -56,6 +58,7 @@ internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequen
         _cursor = null;
         _tables?.Abandon();
         _tables = null;
+        _order = new KeyOrder();
         (_part, _space) = (0, 0);
     }
 

@@ -15,6 +15,9 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
 
     private readonly record struct Source(RecordCursor Cursor, int Age);
 
+    /// <summary>How many records it has skipped for newer ones of their keys.</summary>
+    public long Shadowed { get; private set; }
+
     public override bool IsValid => _count > 0;
 
     public override ReadOnlySpan<byte> Key => _heap[0].Cursor.Key;
@@ -54,6 +57,7 @@ internal sealed class MergeCursor(IReadOnlyList<RecordCursor> sources) : RecordC
 
     private void Advance(int position)
     {
+        if (position > 0) Shadowed++;
         _heap[position].Cursor.Next();
         if (!_heap[position].Cursor.IsValid) _heap[position] = _heap[--_count];
         if (position < _count) SiftDown(position);

@@ -36,6 +36,9 @@ internal sealed class TableFile(
     /// </summary>
     public bool IsCorrupt { get; set; }
 
+    /// <summary>Set if a merge has found the table wrong despite its checksums. No part of it is trusted then.</summary>
+    public CorruptionException? Mismatch { get; set; }
+
     /// <summary>Whether compaction must leave the table alone, because live records in it cannot be read, or may be so. Under the engine's lock.</summary>
     public bool IsQuarantined { get; set; }
 
