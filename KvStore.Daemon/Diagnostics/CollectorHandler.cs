@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using KvStore.Daemon.Config;
@@ -36,12 +37,13 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
         {
             if ((Given(AuthoritiesVariable) ?? s_bundles.FirstOrDefault(File.Exists)) is { } authorities)
                 policy.CustomTrustStore.ImportFromPemFile(authorities);
-            X509CertificateCollection own = Given("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE") is { } file
-                ? [X509Certificate2.CreateFromPemFile(file, Given("OTEL_EXPORTER_OTLP_CLIENT_KEY"))]
-                : [];
-            return new() { SslOptions = { CertificateChainPolicy = policy, ClientCertificates = own } };
+            var own = Given("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE") is { } file
+                ? LoadChain(file, Given("OTEL_EXPORTER_OTLP_CLIENT_KEY"))
+                : null;
+            return new() { SslOptions = { CertificateChainPolicy = policy, ClientCertificateContext = own } };
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception failure)
+            when (failure is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
             throw new ConfigException($"a certificate in OTEL_EXPORTER_OTLP_* is unusable: {failure.Message}");
         }
@@ -85,6 +87,15 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
         {
             return (null, "no answer");
         }
+    }
+
+    /// <summary>A collector knows only the root, so the node must also send the intermediates in its file.</summary>
+    private static SslStreamCertificateContext LoadChain(string file, string? keyFile)
+    {
+        var chain = new X509Certificate2Collection();
+        chain.ImportFromPemFile(file);
+        return SslStreamCertificateContext.Create(
+            X509Certificate2.CreateFromPemFile(file, keyFile), chain, offline: true);
     }
 
     private static bool IsRetryable(HttpStatusCode status) => (int)status is 429 or 502 or 503 or 504;
