@@ -47,13 +47,13 @@ internal sealed class SimEngine : IDisposable
     public StorageEngine Engine { get; }
 
     /// <summary>Opens a copy of the store that a release has recorded for its first node.</summary>
-    public static SimEngine OfRelease(string commit)
+    public static SimEngine OfRelease(string commit, StorageOptions? options = null)
     {
         using var release = new Release(commit);
         var disk = new SimDisk(1);
         foreach (var path in System.IO.Directory.GetFiles(release.PathOf("n1/store")))
             disk.SetContent($"{Directory}/{Path.GetFileName(path)}", File.ReadAllBytes(path));
-        return new SimEngine(1, disk);
+        return new SimEngine(1, disk, options);
     }
 
     /// <summary>Closes the engine. Readers must have released their pins by then.</summary>

@@ -129,7 +129,9 @@ internal sealed class CompactionInvariantTests
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
     public void The_tables_of_a_release_are_merged(string commit)
     {
-        using var sim = SimEngine.OfRelease(commit);
+        // With these sizes, no table moves unchanged, and all meet in the last level.
+        var options = SimEngine.SmallOptions with { MemTableBytes = 1 << 30, BaseLevelBytes = 1 << 30 };
+        using var sim = SimEngine.OfRelease(commit, options);
         var stores = sim.Engine.Partitions;
         var before = stores.Select(store => store.Dump()).ToList();
         var old = stores.First().View.Tables.Tables.ToList();
