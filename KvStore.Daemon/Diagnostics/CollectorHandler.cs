@@ -56,7 +56,15 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
         for (var backoff = s_firstPause; ; backoff = Min(2 * backoff, s_longestPause))
         {
             var (response, cause) = Attempt(request, cancellationToken);
-            if (response is not null && !IsRetryable(response.StatusCode)) return response;
+            if (response is not null && !IsRetryable(response.StatusCode))
+            {
+                if (response.IsSuccessStatusCode) return response;
+                log.LogWarning(
+                    "the trace collector has refused an export with {Status}: check tracing.otlp_endpoint, "
+                    + "and the headers and the certificate in OTEL_EXPORTER_OTLP_*", cause);
+                return response;
+            }
+
             var pause = PauseAfter(response, backoff);
             response?.Dispose();
             if (backoff == s_firstPause)
