@@ -7,7 +7,8 @@ namespace KvStore.Tests.Chaos;
 
 /// <summary>Short runs of the chaos command; `./build.sh chaos` makes the long ones.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Order(1)]
 [Slow]
 internal sealed class ChaosTests
 {
@@ -45,6 +46,7 @@ internal sealed class ChaosTests
         TestContext.Out.WriteLine(output);
         status.ShouldBe(0, $"again: ./build.sh chaos {arguments}\n{output}");
         foreach (var fault in faults) output.ShouldContain($"FAULT {fault}");
+        output.ShouldMatch(@"(?s)event loops of n1: 4\n.*of n2: 1\n.*of n3: 16\n");
         output.TrimEnd().ShouldEndWith(" passed, 0 failed");
         return output;
     }

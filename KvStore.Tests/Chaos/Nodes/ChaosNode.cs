@@ -72,9 +72,19 @@ internal sealed partial class ChaosNode : IDisposable
 
     private string EtcdEndpoint => $"{Wire.AddressOf(Number)}:{Port + 3}";
 
+    /// <summary>Starts a new node, and reports its event loops. The lock keeps faults away meanwhile.</summary>
     public void Start()
     {
-        lock (_gate) StartLocked();
+        lock (_gate)
+        {
+            StartLocked();
+            if (_pauseReasons > 0 || _process is not { } process) return;
+            Eventually.Holds(() => process.HasExited || File.Exists(LocalSocket));
+            var loops = Eventually.Holds(
+                () => new ProcessRunner("sh", "-c", HostSize.CountLoops($"{process.Id}")).Output().Trim(),
+                count => process.HasExited || count == $"{HostSize.Of(Number).Loops}");
+            _journal.Say($"event loops of {Name}: {loops}");
+        }
     }
 
     /// <summary>kill -9, and it stays down until <see cref="Release"/> has been called as often.</summary>
@@ -190,6 +200,7 @@ internal sealed partial class ChaosNode : IDisposable
         ];
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
         foreach (var (name, value) in ChaosCluster.NodeEnvironment.Concat(Clock.Environment)) start.Environment[name] = value;
+        start.Environment[HostSize.Variable] = $"{HostSize.Of(Number).Processors}";
         var process = new Process { StartInfo = start, EnableRaisingEvents = true };
         process.OutputDataReceived += (_, line) => Log(line.Data);
         process.ErrorDataReceived += (_, line) => Log(line.Data);

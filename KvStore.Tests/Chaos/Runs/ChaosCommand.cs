@@ -25,7 +25,8 @@ internal static class ChaosCommand
             return NotPermitted;
         }
 
-        return ChaosSandbox.Run(arguments, Path.GetFullPath($"out/chaos/seed{options.Seed}"), options.Keep);
+        var keepAt = Path.GetFullPath($"out/chaos/seed{options.Seed}-{Environment.ProcessId}");
+        return ChaosSandbox.Run(arguments, keepAt, options.Keep);
     }
 
     private static async Task<int> RunInsideAsync(ChaosOptions options, string directory)

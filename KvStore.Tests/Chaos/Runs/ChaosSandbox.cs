@@ -93,6 +93,8 @@ internal static class ChaosSandbox
     {
         foreach (var directory in Directory.GetDirectories(Path.GetTempPath(), $"{Prefix}*"))
         {
+            // A run that has just begun may have created its lock file, and not locked it yet.
+            if (DateTime.UtcNow - Directory.GetLastWriteTimeUtc(directory) < TimeSpan.FromMinutes(1)) continue;
             try
             {
                 using var abandoned = new FileStream(Path.Combine(directory, LockName), FileMode.Open, FileAccess.Write, FileShare.None);
