@@ -3,6 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Packaging;
 
+[Parallelizable]
 internal sealed class GlibcTests
 {
     [TestCase("GLIBC_2.4", true)]

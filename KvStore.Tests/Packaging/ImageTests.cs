@@ -8,7 +8,7 @@ namespace KvStore.Tests.Packaging;
 
 /// <summary>The container image and compose.yaml under podman, with the commands of docs/how-to/run-in-containers.md.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 [Slow]
 internal sealed class ImageTests
 {

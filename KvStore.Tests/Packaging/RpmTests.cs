@@ -8,7 +8,7 @@ namespace KvStore.Tests.Packaging;
 
 /// <summary>No package of this machine is known to rpm, so every installation here needs --nodeps.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 [Slow]
 internal sealed class RpmTests
 {
@@ -67,9 +67,8 @@ internal sealed class RpmTests
         cluster.Form();
         var host = cluster.Hosts[0];
         host.Run("kvctl put hello world");
-        host.Run("systemctl stop kvd; rm -r /usr/bin/kvd /usr/bin/kvctl /usr/lib/systemd/system/kvd* /etc/kvd /run/kvd; systemctl daemon-reload");
-        host.Run("sed -i /^kvd:/d /etc/passwd /etc/group");
-        host.Run("base64 -d > /tmp/kvd.rpm", Convert.ToBase64String(File.ReadAllBytes(_package)));
+        host.UninstallKvd();
+        host.CopyIn(_package, "/tmp/kvd.rpm");
 
         host.Run($"{Rpm} --install /tmp/kvd.rpm");
         host.Run("systemctl is-enabled kvd; systemctl is-active kvd").ShouldBe("enabled\nactive");

@@ -1,7 +1,6 @@
 using System.Globalization;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Daemon.Backup;
-using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -11,7 +10,8 @@ namespace KvStore.Tests.Systemd;
 
 /// <summary>The backup guide and the runbook "Undo a mistake", with the real timer and an S3 server.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Order(1)]
 [Slow]
 internal sealed class BackupRunbookTests
 {
@@ -107,15 +107,7 @@ internal sealed class BackupRunbookTests
     private static SystemdHost Deploy(SystemdCluster cluster, string secret)
     {
         cluster.Boot();
-        foreach (var host in cluster.Hosts)
-        {
-            host.Install("/etc/kvd/kvd.conf", "[cluster]\nmembers = host1, host2, host3\npartitions = 16\n");
-            host.Run("install -g kvd -m 640 /dev/stdin /etc/kvd/cluster.secret; systemctl start kvd", secret);
-        }
-
-        Eventually.Holds(
-            () => KvdCluster.IsWritable(cluster.Hosts[0].Try("kvctl cluster status --json")),
-            what: "the hosts are a cluster");
+        cluster.Bootstrap(secret);
         return cluster.Hosts[0];
     }
 

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using KvStore.Tests.Daemon.Backup;
 
 namespace KvStore.Tests.Systemd;
@@ -22,11 +20,11 @@ internal static class HostBucket
     public static void Start(SystemdHost host)
     {
         host.CopyIn(CurrentRclone.Require(), Rclone);
-        InstallCertificates(host);
+        HostCertificate.Issue(Name, host, "/etc/s3", host);
         host.Install("/etc/systemd/system/s3.service", $"""
             [Service]
             ExecStart={Rclone} serve s3 {Storage} --config /dev/null --addr 127.0.0.1:443 --auth-key dummy,dummy \
-              --cert /etc/s3/cert.pem --key /etc/s3/key.pem
+              --cert /etc/s3/fullchain.pem --key /etc/s3/privkey.pem
             """);
         host.Run($"echo 127.0.0.1 {Name} >> /etc/hosts; mkdir -p {Storage}/bucket; systemctl start s3");
         var remotes = new HowTo("back-up-and-restore.md")[Config]
@@ -35,24 +33,5 @@ internal static class HostBucket
             .Replace("BUCKET", "bucket").Replace("PASSWORD", host.Run("rclone obscure test"));
         host.Run($"install -g kvd -m 640 /dev/stdin {Config}", remotes);
         Eventually.Holds(() => host.Try($"curl -s https://{Name}").ExitCode == 0, what: "the S3 server answers");
-    }
-
-    private static void InstallCertificates(SystemdHost host)
-    {
-        var (from, until) = (DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-        using var authorityKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var root = new CertificateRequest("CN=Test authority", authorityKey, HashAlgorithmName.SHA256);
-        root.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        using var authority = root.CreateSelfSigned(from, until);
-
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest($"CN={Name}", key, HashAlgorithmName.SHA256);
-        var names = new SubjectAlternativeNameBuilder();
-        names.AddDnsName(Name);
-        request.CertificateExtensions.Add(names.Build());
-        using var certificate = request.Create(authority, from, until, [1]);
-        host.Install("/etc/ssl/certs/ca-certificates.crt", authority.ExportCertificatePem());
-        host.Install("/etc/s3/cert.pem", certificate.ExportCertificatePem());
-        host.Install("/etc/s3/key.pem", key.ExportPkcs8PrivateKeyPem(), "600");
     }
 }

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Systemd;
 
 /// <summary>The recipe of docs/how-to/store-secrets.md under a real systemd.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 [Slow]
 internal sealed class SecretRotationTests
 {

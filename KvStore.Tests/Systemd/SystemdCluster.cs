@@ -1,6 +1,9 @@
 using System.Diagnostics;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
 
 namespace KvStore.Tests.Systemd;
 
@@ -20,6 +23,8 @@ internal sealed class SystemdCluster : IDisposable
     private readonly List<SystemdHost> _hosts = [];
 
     public IReadOnlyList<SystemdHost> Hosts => _hosts;
+
+    private IEnumerable<SystemdHost> Members => _hosts.Take(Size);
 
     /// <summary>Why this machine cannot run the hosts; null if it can.</summary>
     public static string? BlockedReason()
@@ -48,10 +53,10 @@ internal sealed class SystemdCluster : IDisposable
     }
 
     /// <summary>Boots the hosts, which know each other by name. No node runs.</summary>
-    public void Boot()
+    public void Boot(int hosts = Size)
     {
         if (_switch.StandardOutput.ReadLine() is null) throw new InvalidOperationException("the bridge cannot be created");
-        for (var number = 1; number <= Size; number++) _hosts.Add(new SystemdHost(number, _switch.Id));
+        for (var number = 1; number <= hosts; number++) _hosts.Add(new SystemdHost(number, _switch.Id));
         foreach (var host in _hosts)
         {
             Eventually.Holds(() => host.Try("systemctl is-system-running").ExitCode == 0, what: $"{host.Name} has booted");
@@ -66,9 +71,28 @@ internal sealed class SystemdCluster : IDisposable
         foreach (var host in _hosts) host.Run("systemctl start kvd");
         var invitation = _hosts[0].Run("kvctl cluster init | grep kvd-join:");
         foreach (var host in _hosts.Skip(1)) host.Run("kvctl cluster join", invitation);
-        foreach (var host in _hosts) Eventually.Holds(
-            () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")),
-            what: $"{host.Name} finds all nodes up");
+        AwaitWritable();
+        CheckLoops();
+    }
+
+    /// <summary>Makes three booted hosts a cluster, as docs/how-to/deploy-from-configuration.md describes.</summary>
+    /// <param name="settings">Further sections of kvd.conf.</param>
+    public void Bootstrap(string secret, string settings = "")
+    {
+        foreach (var host in Members)
+        {
+            host.Install("/etc/kvd/kvd.conf", $"[cluster]\nmembers = host1, host2, host3\npartitions = 16\n{settings}");
+            host.Run("install -g kvd -m 640 /dev/stdin /etc/kvd/cluster.secret; systemctl start kvd", secret);
+        }
+
+        AwaitWritable();
+        CheckLoops();
+    }
+
+    public void AwaitWritable()
+    {
+        foreach (var host in Members)
+            Eventually.Holds(() => host.Try("kvctl cluster status --json"), KvdCluster.IsWritable);
     }
 
     /// <summary>The link goes down first. Otherwise the kernel would close the host's connections, which tells its peers at once.</summary>
@@ -78,16 +102,25 @@ internal sealed class SystemdCluster : IDisposable
         host.Dispose();
     }
 
-    /// <summary>The end of the journal of each host that is on.</summary>
-    public string Journals() =>
-        string.Join('\n', _hosts.Where(host => host.IsOn).Select(host => host.Try("journalctl --no-pager --output short-precise --lines 60").Out));
-
     public void Dispose()
     {
+        // Each host keeps its last status, which must be from before the others go off.
+        foreach (var host in _hosts) _ = host.Status();
         foreach (var host in _hosts) host.Dispose();
+        SupervisedAttribute.ReportFailedSetUp();
         _switch.StandardInput.Close();
         _switch.WaitForExit();
         _switch.Dispose();
+    }
+
+    private void CheckLoops()
+    {
+        foreach (var host in Members)
+        {
+            var loops = host.Run(HostSize.CountLoops("$(systemctl show -P MainPID kvd)"));
+            TestContext.Out.WriteLine($"event loops of {host.Name}: {loops}");
+            loops.ShouldBe($"{host.Size.Loops}");
+        }
     }
 
     private static void Probe(string need, string tool, params string[] arguments)

@@ -1,7 +1,8 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using Shouldly;
@@ -9,34 +10,46 @@ using Shouldly;
 namespace KvStore.Tests.Systemd;
 
 /// <summary>A host with its own systemd, files and network interface, on which kvd is installed. host.sh boots it.</summary>
-internal sealed class SystemdHost : IDisposable
+internal sealed class SystemdHost : ITestProcess, IDisposable
 {
     private static readonly TimeSpan s_commandTimeout = TimeSpan.FromSeconds(60);
 
     private readonly Process _supervisor;
     private readonly string _systemdPid;
+    private string _journal = "";
+    private string _status = "its power was cut";
 
     /// <param name="switchPid">The process whose network namespace has the bridge.</param>
     public SystemdHost(int number, int switchPid)
     {
         (Name, Address) = ($"host{number}", $"10.0.0.{number}");
+        Size = HostSize.Of(number);
         var script = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Systemd", "host.sh");
         var runtime = File.Exists($"{KvdBinary.Path}.dll") ? Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory()) : "";
-        _supervisor = Start(script, Name, Address, switchPid.ToString(CultureInfo.InvariantCulture), Path.GetFullPath(KvdBinary.Path), runtime);
+        _supervisor = Start(
+            script, Name, Address, $"{switchPid}", $"{Size.Processors}", Path.GetFullPath(KvdBinary.Path), runtime);
         if (_supervisor.StandardOutput.ReadLine() is not { } pid)
         {
-            Dispose();
+            Kill();
             throw new InvalidOperationException($"{Name} does not boot: {_supervisor.StandardError.ReadToEnd()}");
         }
 
         _systemdPid = pid;
+        TestProcesses.Add(this);
     }
 
     public string Name { get; }
 
     public string Address { get; }
 
+    public HostSize Size { get; }
+
     public bool IsOn => !_supervisor.HasExited;
+
+    public string Log => _journal = Ask("journalctl --no-pager --output short-precise --lines 5000") ?? _journal;
+
+    public string Status() =>
+        _status = Ask("systemctl --failed --no-legend; test -d /run/kvd && kvctl cluster status --timeout 2s") ?? _status;
 
     /// <summary>Runs a shell command as root, and returns its output. The command must succeed.</summary>
     public string Run(string command, string input = "")
@@ -64,14 +77,31 @@ internal sealed class SystemdHost : IDisposable
     /// <summary>Copies a file of this machine to the host.</summary>
     public void CopyIn(string source, string path) => File.Copy(source, $"/proc/{_systemdPid}/root{path}");
 
+    /// <summary>Removes what host.sh has installed, so that a package can install it. The data stays.</summary>
+    public void UninstallKvd() => Run("""
+        systemctl stop kvd
+        rm -rf /usr/bin/kvd /usr/bin/kvctl /usr/lib/systemd/system/kvd* /etc/kvd /run/kvd
+        systemctl daemon-reload
+        sed -i /^kvd:/d /etc/passwd /etc/group
+        """);
+
     public override string ToString() => Name;
 
-    /// <summary>Kills systemd with SIGKILL, which ends all processes of the host, and waits until its traces are removed.</summary>
     public void Dispose()
+    {
+        _journal = Log;
+        Kill();
+    }
+
+    /// <summary>Kills systemd with SIGKILL, which ends all processes of the host, and waits until its traces are removed.</summary>
+    public void Kill()
     {
         _supervisor.StandardInput.Close();
         _supervisor.WaitForExit();
     }
+
+    /// <summary>Returns all output of a command that may fail or hang, or null if the host is off.</summary>
+    private string? Ask(string command) => IsOn ? Try($"timeout --verbose 10 sh -c '{command}' 2>&1").Out : null;
 
     private static Process Start(string program, params string[] arguments) => Process.Start(
         new ProcessStartInfo(program, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true })!;

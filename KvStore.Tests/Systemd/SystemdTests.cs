@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvStore.Tests.Daemon.Config;
+using KvStore.Tests.Harness;
 using NUnit.Framework;
 using NUnit.Framework.Interfaces;
 using Shouldly;
@@ -10,9 +11,11 @@ namespace KvStore.Tests.Systemd;
 
 /// <summary>
 /// The units of the how-tos under a real systemd on three hosts. The tests print how long each handover took, but assert only order and correctness.
+/// They share a cluster until one of them cuts a host's power, or fails.
 /// </summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Order(1)]
 [Slow]
 internal sealed class SystemdTests
 {
@@ -50,23 +53,30 @@ internal sealed class SystemdTests
     [SetUp]
     public void Boot()
     {
+        if (_cluster is not null)
+        {
+            foreach (var host in Hosts) TestProcesses.Add(host);
+            _cluster.AwaitWritable();
+            return;
+        }
+
         if (BlockedReason() is { } reason) Assert.Ignore(reason);
         _cluster = new SystemdCluster();
         _cluster.Form();
     }
 
     [TearDown]
+    public void DropHarmedCluster()
+    {
+        var hasPassed = TestContext.CurrentContext.Result.Outcome.Status == TestStatus.Passed;
+        if (!hasPassed || !Hosts.All(host => host.IsOn)) PowerOff();
+    }
+
+    [OneTimeTearDown]
     public void PowerOff()
     {
-        try
-        {
-            if (TestContext.CurrentContext.Result.Outcome.Status == TestStatus.Failed) TestContext.Out.WriteLine(_cluster?.Journals());
-        }
-        finally
-        {
-            _cluster?.Dispose();
-            _cluster = null;
-        }
+        _cluster?.Dispose();
+        _cluster = null;
     }
 
     [Test]
@@ -117,6 +127,8 @@ internal sealed class SystemdTests
         Eventually.Holds(
             () => host.Run("systemctl show --property Result --value billing") == "watchdog",
             what: "the watchdog ends it");
+        host.Run($"systemctl stop billing.socket billing.service; rm -r {Units}/billing.*; systemctl daemon-reload");
+        host.Run("kvctl token revoke billing");
     }
 
     [Test]
@@ -214,6 +226,7 @@ internal sealed class SystemdTests
             what: "the timer has elapsed again on each host");
         Lines("/var/tmp/results").ShouldAllBe(result => result.Text == "success");
         Lines("/var/tmp/runs").ShouldBe([(runner, runner.Name)]);
+        foreach (var host in Hosts) host.Run("systemctl stop backup.timer");
     }
 
     [Test]

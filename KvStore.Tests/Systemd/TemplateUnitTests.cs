@@ -8,7 +8,7 @@ namespace KvStore.Tests.Systemd;
 
 /// <summary>kvd@.service, and the steps of docs/how-to/run-on-one-host.md.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class TemplateUnitTests
 {
     [Test]

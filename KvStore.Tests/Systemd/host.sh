@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # Boots a host: systemd as PID 1 of new namespaces, with the files that kvd's package installs.
-# usage: host.sh NAME ADDRESS SWITCH KVD [RUNTIME]
+# usage: host.sh NAME ADDRESS SWITCH PROCESSORS KVD [RUNTIME]
 #   SWITCH: the pid of a process whose network namespace has the bridge 'switch'. RUNTIME: the .NET directory, for a KVD that is not native.
+#   PROCESSORS: how many processors kvd and kvctl see in the units.
 # It prints the pid of the host's systemd. At the end of its input it kills the host and removes its traces, so a killed test leaves none either.
 set -euo pipefail
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 umask 022
 repository=$(cd "$(dirname "$0")/../.." && pwd)
-name=$1 address=$2 switch=$3 kvd=$4 runtime=${5:-}
+name=$1 address=$2 switch=$3 processors=$4 kvd=$5 runtime=${6:-}
 
 supervise() {
   HOST_DIRECTORY=$(mktemp -d -t kvd-systemd-XXXXXX)
@@ -75,13 +76,14 @@ install_system() {
   for directory in usr/lib/systemd/{system,system-generators,system-environment-generators} usr/local; do
     if [[ -d $directory ]]; then mount -t tmpfs -o mode=755 empty "$directory"; fi
   done
-  mkdir -p usr/local/bin etc/systemd/system
+  mkdir -p usr/local/bin etc/systemd/system etc/ssl/certs
   cp -P /usr/lib/systemd/system/{*.target,systemd-journald.{service,socket},systemd-journald-dev-log.socket,nginx.service} usr/lib/systemd/system
   mkdir usr/lib/systemd/system/sysinit.target.wants
   ln -s ../systemd-journald.service usr/lib/systemd/system/sysinit.target.wants
-  cp -a /etc/{alternatives,ld.so.cache} etc
+  cp -a /etc/{alternatives,ld.so.cache,pam.d} etc
   mkdir -p etc/nginx/{conf.d,sites-enabled}
   cp /etc/nginx/{nginx.conf,mime.types} etc/nginx
+  cat /usr/share/ca-certificates/mozilla/*.crt > etc/ssl/certs/ca-certificates.crt
   cp /usr/share/base-passwd/passwd.master etc/passwd
   cp /usr/share/base-passwd/group.master etc/group
   printf '%s: files\n' passwd group hosts > etc/nsswitch.conf
@@ -94,6 +96,7 @@ install_kvd() {
   echo 'kvd:x:900:' >> etc/group
   install -D -m 644 -t etc/kvd "$repository/packaging/kvd.conf"
   install -m 644 "$repository"/systemd/* usr/lib/systemd/system
+  printf '[Manager]\nDefaultEnvironment=DOTNET_PROCESSOR_COUNT=%s\n' "$processors" > etc/systemd/system.conf
   if [[ -z $runtime ]]; then
     install "$kvd" "$(dirname "$kvd")/kvctl" usr/bin
   else

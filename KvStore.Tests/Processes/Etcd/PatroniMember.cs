@@ -36,20 +36,19 @@ internal sealed class PatroniMember(string name, string directory) : IDisposable
     }
 
     /// <param name="store">The section "etcd3" of its configuration.</param>
-    public void Start(string store)
-    {
-        File.WriteAllText(ConfigFile, $$"""
+    public static string Settings(string name, string directory, string store, int port, int apiPort) =>
+        $$"""
             scope: main
             name: {{name}}
             {{store}}
             watchdog: { mode: "off" }
-            restapi: { listen: "127.0.0.1:{{_apiPort}}", connect_address: "127.0.0.1:{{_apiPort}}" }
+            restapi: { listen: "127.0.0.1:{{apiPort}}", connect_address: "127.0.0.1:{{apiPort}}" }
             bootstrap:
               initdb: [no-sync, data-checksums]
               dcs: { ttl: {{TtlSeconds}}, loop_wait: 2, retry_timeout: 9, postgresql: { use_pg_rewind: true } }
             postgresql:
-              listen: "127.0.0.1:{{_port}}"
-              connect_address: "127.0.0.1:{{_port}}"
+              listen: "127.0.0.1:{{port}}"
+              connect_address: "127.0.0.1:{{port}}"
               data_dir: {{directory}}/{{name}}
               pgpass: {{directory}}/{{name}}.pgpass
               bin_dir: {{Programs}}
@@ -57,7 +56,12 @@ internal sealed class PatroniMember(string name, string directory) : IDisposable
               pg_hba: [local all all trust, host all all 127.0.0.1/32 trust, host replication all 127.0.0.1/32 trust]
               basebackup: { checkpoint: fast }
               parameters: { unix_socket_directories: {{directory}}, shared_buffers: 16MB, fsync: "off" }
-            """);
+            """;
+
+    /// <inheritdoc cref="Settings"/>
+    public void Start(string store)
+    {
+        File.WriteAllText(ConfigFile, Settings(name, directory, store, _port, _apiPort));
         _patroni?.Dispose();
         _patroni = new BackgroundProcess(["env", $"--chdir={directory}", .. AsOwner, "patroni", ConfigFile]);
     }
