@@ -127,8 +127,10 @@ internal sealed class SystemdTests
         Eventually.Holds(
             () => host.Run("systemctl show --property Result --value billing") == "watchdog",
             what: "the watchdog ends it");
-        host.Run($"systemctl stop billing.socket billing.service; rm -r {Units}/billing.*; systemctl daemon-reload");
-        host.Run("kvctl token revoke billing");
+
+        // Another test installs a service of this name.
+        host.Run("systemctl stop billing.socket billing.service; systemctl reset-failed; kvctl token revoke billing");
+        host.Run($"rm -r {Units}/billing.*; systemctl daemon-reload");
     }
 
     [Test]
