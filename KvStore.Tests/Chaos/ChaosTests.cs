@@ -34,7 +34,7 @@ internal sealed class ChaosTests
             .ShouldMatch("16 lock-rounds\n.* [1-4] fenced writes of the old copy were refused");
 
     private static void Check(string options, params ChaosFaultKind[] kinds) =>
-        Check($"{options} --nodes 3 --faults {string.Join(',', kinds.Select(ChaosFault.NameOf))} --in-order", [.. kinds.Take(2).Select(ChaosFault.NameOf)]);
+        Check($"{options} --nodes 3 --faults {string.Join(',', kinds.Select(ChaosFault.NameOf))} --in-order", [.. kinds.Select(ChaosFault.NameOf)]);
 
     /// <param name="faults">The faults that the run must have injected.</param>
     private static string Check(string options, string[] faults)

@@ -44,9 +44,10 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
     /// <param name="healed">Runs after each fault, when strong writes succeed again.</param>
     public void Run(long untilNs, Action healed, CancellationToken stop)
     {
-        foreach (var faults in plan.Faults)
+        foreach (var (done, faults) in plan.Faults.Index())
         {
-            if (journal.NowNs >= untilNs || stop.WaitHandle.WaitOne(plan.NextPauseMs())) break;
+            if (journal.NowNs >= untilNs && done >= plan.MinFaults) break;
+            if (stop.WaitHandle.WaitOne(plan.NextPauseMs())) break;
             Bring(faults, stop);
             healed();
         }

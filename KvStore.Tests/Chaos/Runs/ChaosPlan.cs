@@ -14,6 +14,9 @@ internal sealed class ChaosPlan(ChaosOptions options, int nodes, Prng random)
     public IEnumerable<ChaosFault[]> Faults =>
         options.Sequence is { } sequence ? Enumerable.Range(0, options.Rounds).SelectMany(round => sequence.Round(round, options.Seconds)) : Drawn();
 
+    /// <summary>A run in order injects each of its faults, even if a slow machine takes longer for that.</summary>
+    public int MinFaults => options.InOrder ? options.Faults.Count : 0;
+
     /// <summary>After each fault, the next one waits until all replicas have everything.</summary>
     public bool AwaitsConvergence => options.Sequence is { IsOfSplits: true };
 
