@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
-# Turn off dynamic PGO: the compilers exit too soon to gain from it.
+# Turn off dynamic PGO: most programs here exit too soon to gain from it.
 export DOTNET_TieredPGO=0
 # An SDK that was unpacked and not installed by apt may lack libicu, and would not even tell its version.
 if [[ $(PATH=$PATH:/sbin ldconfig -p 2> /dev/null) != *libicuuc.so* ]]; then export DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=${DOTNET_SYSTEM_GLOBALIZATION_INVARIANT:-1}; fi
@@ -88,7 +88,7 @@ phase() {
 publish() {
   local started
   started=$(date +%s.%N)
-  dotnet publish "$1" -c Release -r "$(runtime_identifier)" -o out/publish -nologo -v quiet "${@:3}"
+  packaging/compile.sh publish "$1" -c Release -r "$(runtime_identifier)" -o out/publish "${@:3}"
   # A rename, so that a process that runs keeps its own file.
   cp "out/publish/$2" "out/$2.new"
   # A source that was saved during the build is newer than this, so is_current sees it.
@@ -102,11 +102,12 @@ need_compilers() {
   need_linker
 }
 
+# build [arguments of dotnet publish]
 build() {
   need_compilers
   say "building out/kvd and out/kvctl, which takes a few minutes"
-  publish KvStore.Daemon kvd
-  publish KvStore.Daemon/Kvctl kvctl
+  publish KvStore.Daemon kvd "$@"
+  publish KvStore.Daemon/Kvctl kvctl "$@"
 }
 
 # is_newer_than_sources EXECUTABLE
@@ -137,20 +138,20 @@ dev() {
 quick() {
   if [[ $# != 1 ]]; then usage >&2; exit 2; fi
   need_sdk
-  phase "compiling the tests" dotnet build KvStore.Tests -nologo -v quiet -p:RunAnalyzers=false
+  phase "compiling the tests" packaging/compile.sh build KvStore.Tests -p:RunAnalyzers=false
   KVD_BINARY=$PWD/KvStore.Daemon/bin/Debug/net10.0/kvd \
     exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
 }
 
 simulate() {
   need_sdk
-  dotnet build KvStore.Tests -c Release -nologo -v quiet
+  packaging/compile.sh build KvStore.Tests -c Release
   exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll simulate "$@"
 }
 
 chaos() {
   build_if_older
-  dotnet build KvStore.Tests -c Release -nologo -v quiet
+  packaging/compile.sh build KvStore.Tests -c Release
   KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll chaos "$@"
 }
 
@@ -168,7 +169,7 @@ fuzz() {
     shift 2
   done
   if [[ $# != 0 ]]; then usage >&2; exit 2; fi
-  dotnet build KvStore.Tests -c Release -nologo -v quiet
+  packaging/compile.sh build KvStore.Tests -c Release
   exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --filter FullyQualifiedName~KvStore.Tests.Fuzzing.FuzzTests.A_decoder
 }
 
@@ -189,7 +190,7 @@ bench() {
     cluster | hostile | moves) build_if_older ;;
     *) usage >&2; exit 2 ;;
   esac
-  dotnet build KvStore.Bench -c Release -nologo -v quiet
+  packaging/compile.sh build KvStore.Bench -c Release
   unset DOTNET_TieredPGO
   KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Bench/bin/Release/net10.0/KvStore.Bench.dll "$@"
 }
@@ -223,7 +224,7 @@ lint() {
   say "shellcheck passed ${#scripts[@]} scripts"
   lint_clients
   need_sdk
-  dotnet build KvStore.Bench -c Release -nologo -v quiet
+  packaging/compile.sh build KvStore.Bench -c Release
 }
 
 package() {

@@ -9,7 +9,9 @@ run_group() {
   shift 4
   echo "<RunSettings><NUnit>$settings</NUnit></RunSettings>" > "$results.runsettings"
   # Status 8 means that no test matched, which a filter may cause in one of the groups.
-  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
+  # Without write-xor-execute, the managed programs of the tests start sooner. Native programs do not read the variable.
+  DOTNET_EnableWriteXorExecute=0 KVD_BINARY=$PWD/out/kvd \
+    dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
     --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
 }
 
@@ -48,7 +50,7 @@ skips() {
 
 # print_slowest FOLDER
 print_slowest() {
-  echo "== The slowest fixtures, in seconds"
+  echo "== The slowest fixtures, in seconds. All durations are in $1"
   find "$1" -name '*.xml' -exec cat {} + |
     sed -nE 's/.*<test-suite type="TestFixture".* fullname="KvStore\.Tests\.([^"]*)".* duration="([0-9]+).*/\2\t\1/p' | sort -rn | sed -n 1,15p
 }
@@ -60,19 +62,39 @@ print_failures() {
   grep -q -E "$failure" "$1"/*.log || return 0
   echo "== The failed tests"
   grep -h --no-group-separator -A 12 -E "$failure" "$1"/*.log | cut -c 1-240 | sed 's/^/  /'
+  # A CI machine keeps no files.
+  local folder
+  sed -n 's/.*The logs and the status are in //p' "$1"/*.log | awk '!seen[$0]++ && ++count <= 3' | while read -r folder; do
+    { head -v -n 30 "$folder/status.txt"; tail -v -n 12 "$folder"/*.log; } | cut -c 1-240 | sed -n '1,100s/^/  /p' || true
+  done
   grep -h -E "$failure" "$1"/*.log | cut -c 1-240
 }
 
 # count FOLDER WORD: the sum of the lines "  WORD: N" with which the test runner ends.
 count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in seen && $1 == word { sum += $2 } END { print sum + 0 }' "$1"/*.log; }
 
+# Debug symbols take much of the native compiler's time, and are stripped from the executables anyway.
+build_for_tests() {
+  if is_current; then return; fi
+  rm -f out/publish/*.dbg
+  build -p:NativeDebugSymbols=false
+}
+
+# The tests of upgrades come late in the slow tier, and then find their releases built. They report a failed build.
+build_releases() {
+  local folder
+  for folder in KvStore.Tests/Releases/*/; do
+    SharedCompilationId=kvd-releases nice -n 10 KvStore.Tests/Releases/build.sh "$(basename "$folder")" > /dev/null 2>&1 || true
+  done
+}
+
 # Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
-  local tier='TestCategory!=Slow' workers=3 filter='' arguments=()
+  local name=short tier='TestCategory!=Slow' workers=4 filter='' arguments=()
   while [[ $# != 0 ]]; do
     case $1 in
       # Several slow fixtures wait for minutes, and use hardly any CPU meanwhile.
-      --slow) tier='TestCategory=Slow' workers=4 ;;
+      --slow) name=slow tier='TestCategory=Slow' workers=5 ;;
       --filter=*) filter=${1#*=} ;;
       --filter)
         if [[ $# == 1 ]]; then usage >&2; exit 2; fi
@@ -86,9 +108,10 @@ run_tests() {
   need_sdk
   need_linker
   need_or_skip need openssl openssl
-  phase "compiling and analyzing the sources" dotnet build KvStore.Tests -c Release -nologo -v quiet
-  local results in_memory status=0 unexpected=0 passed
-  results=$(mktemp -d)
+  phase "compiling and analyzing the sources" packaging/compile.sh build KvStore.Tests -c Release
+  local results=$PWD/out/tests/$name in_memory status=0 unexpected=0 passed
+  rm -rf "$results"
+  mkdir -p "$results"
 
   # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
   # may drop a filter of names that selects very many tests, and then runs all of them.
@@ -96,10 +119,10 @@ run_tests() {
   at_idle_priority run_group "$results" in-memory 3 "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
   in_memory=$!
   # A background job does not see Ctrl-C.
-  # shellcheck disable=SC2064
-  trap "for_background_processes kill -KILL; rm -rf '$results'" EXIT
+  trap 'for_background_processes kill -KILL' EXIT
+  if [[ $tier == TestCategory=Slow && -z $filter ]]; then build_releases & fi
   if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
-  RunAnalyzers=false phase "compiling to native code" build_if_older
+  phase "compiling to native code" build_for_tests
   # At normal priority, they would disturb the real-time tests.
   can_lower_priority || wait "$in_memory" || status=$?
   run_group "$results" real-time "$workers" "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?

@@ -62,7 +62,7 @@ internal sealed class NewerRelease : IDisposable
     {
         try
         {
-            Program = Path.Combine(_sources.Build("KvStore.Daemon", $"-p:Version={Version}"), "kvd");
+            Program = Path.Combine(_sources.Build($"-p:Version={Version}"), "kvd");
         }
         catch
         {

@@ -6,7 +6,10 @@ namespace KvStore.Tests.Simulation;
 internal sealed class SimInode
 {
     private const int SectorBytes = 512;
-    private readonly List<(long Offset, byte[] Bytes)> _unsynced = [];
+    /// <summary>The WAL fills its segments with zeros. Those writes share this buffer.</summary>
+    private static readonly byte[] s_zeros = new byte[1 << 20];
+
+    private readonly List<(long Offset, ReadOnlyMemory<byte> Bytes)> _unsynced = [];
     private readonly HashSet<long> _lostSectors = [];
     private SparseBytes _current = new();
     private SparseBytes _synced = new();
@@ -34,7 +37,8 @@ internal sealed class SimInode
         if (_lostSectors.Count > 0) Rewrite(offset, bytes.Length);
         _current.Write(offset, bytes);
         Length = Math.Max(Length, offset + bytes.Length);
-        _unsynced.Add((offset, bytes.ToArray()));
+        var isZeros = bytes.Length <= s_zeros.Length && !bytes.ContainsAnyExcept((byte)0);
+        _unsynced.Add((offset, isZeros ? s_zeros.AsMemory(0, bytes.Length) : bytes.ToArray()));
     }
 
     public void SetLength(long length)
@@ -45,7 +49,7 @@ internal sealed class SimInode
 
     public void Sync()
     {
-        foreach (var (offset, bytes) in _unsynced) _synced.Write(offset, bytes);
+        foreach (var (offset, bytes) in _unsynced) _synced.Write(offset, bytes.Span);
         _unsynced.Clear();
         _syncedLength = Length;
     }
@@ -53,7 +57,7 @@ internal sealed class SimInode
     public void FailSync(Prng random)
     {
         foreach (var (offset, bytes) in _unsynced)
-            if (random.Chance(1, 2)) _synced.Write(offset, bytes);
+            if (random.Chance(1, 2)) _synced.Write(offset, bytes.Span);
         _unsynced.Clear();
         if (random.Chance(1, 2)) _syncedLength = Length;
     }
@@ -108,7 +112,7 @@ internal sealed class SimInode
         {
             var start = Math.Max(offset, from);
             var end = Math.Min(offset + bytes.Length, from + SectorBytes);
-            disk.Write(start, bytes.AsSpan((int)(start - offset), (int)(end - start)));
+            disk.Write(start, bytes.Span.Slice((int)(start - offset), (int)(end - start)));
         }
     }
 }

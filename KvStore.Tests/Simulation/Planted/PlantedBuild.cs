@@ -1,8 +1,12 @@
+using KvStore.Tests.Processes;
+
 namespace KvStore.Tests.Simulation.Planted;
 
-/// <summary>The tests, built from a copy of the sources that has every bug of the catalogue in it.</summary>
+/// <summary>A copy of the running tests, with a build of the product that contains every bug of the catalogue.</summary>
 internal sealed class PlantedBuild : IDisposable
 {
+    private static readonly string[] s_assemblies = ["KvStore.Protocol", "KvStore.Core", "kvd"];
+
     private readonly SourceCopy _sources;
 
     /// <summary>Copies, rewrites and builds: about a minute.</summary>
@@ -14,7 +18,14 @@ internal sealed class PlantedBuild : IDisposable
         try
         {
             foreach (var project in PlantedSources.Projects) _sources.Write($"{project}/Planted.cs", PlantedSources.SwitchClass(project, bugs));
-            Program = Path.Combine(_sources.Build("KvStore.Tests"), "KvStore.Tests.dll");
+            var product = _sources.Build();
+            var tests = Path.Combine(_sources.Directory, "tests");
+            new ProcessRunner("cp", "-R", AppContext.BaseDirectory, tests).Output();
+            foreach (var file in s_assemblies.SelectMany(name => (string[])[$"{name}.dll", $"{name}.pdb"]))
+                File.Copy(Path.Combine(product, file), Path.Combine(tests, file), overwrite: true);
+            Program = Path.Combine(tests, "KvStore.Tests.dll");
+            Settings = Path.Combine(tests, "stop.runsettings");
+            File.WriteAllText(Settings, "<RunSettings><NUnit><StopOnError>true</StopOnError></NUnit></RunSettings>");
         }
         catch
         {
@@ -25,6 +36,9 @@ internal sealed class PlantedBuild : IDisposable
 
     /// <summary>What `dotnet` runs, with <see cref="PlantedSources.Variable"/> naming the bug that is to be on.</summary>
     public string Program { get; }
+
+    /// <summary>The settings that make the test runner stop at its first failure.</summary>
+    public string Settings { get; }
 
     public void Dispose() => _sources.Dispose();
 }

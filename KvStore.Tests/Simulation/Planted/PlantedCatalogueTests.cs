@@ -78,4 +78,17 @@ internal sealed class PlantedCatalogueTests
     }
 
     private static string Source(string file) => File.ReadAllText(Path.Combine(SourceFiles.Root, file));
+
+    [Test]
+    public void The_changed_files_choose_the_bugs()
+    {
+        PlantedBug[] bugs =
+        [
+            new("untouched", "", new PlantedEdit("A.cs", "a", "b")),
+            new("older-code", "", new PlantedEdit("B.cs", "a", "b")),
+            new("newer-test", "", new PlantedEdit("C.cs", "a", "b")) { Story = "Raft.VoteTests" },
+        ];
+        PlantedChoice.NearestTo(["README.md", "Raft/VoteTests.cs", "B.cs"], bugs).Select(bug => bug.Name)
+            .ShouldBe(["newer-test", "older-code", "untouched"]);
+    }
 }

@@ -1,11 +1,10 @@
-using KvStore.Tests.Packaging;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Simulation.Planted;
 
 /// <summary>
-/// Hunts a planted bug of each part, and a share of those that name a test. The share changes with each commit.
+/// Hunts a planted bug of each part, and those whose files have changed last.
 /// <c>./build.sh simulate --planted</c> hunts all.
 /// </summary>
 [TestFixture]
@@ -14,7 +13,7 @@ internal sealed class PlantedHuntTests
 {
     private const int Seeds = 60;
 
-    private const int Shares = 10;
+    private const int Chosen = 12;
 
     /// <summary>Each is found within <see cref="Seeds"/>.</summary>
     private static readonly string[] Hunted =
@@ -32,10 +31,8 @@ internal sealed class PlantedHuntTests
     {
         var bugs = PlantedCatalogue.All.Where(bug => Hunted.Contains(bug.Name)).ToList();
         bugs.Count.ShouldBe(Hunted.Length);
-        var commit = Shell.Local.Run("git rev-parse HEAD || echo 0000");
-        var share = Convert.ToInt32(commit[^4..], 16) % Shares;
         var told = PlantedCatalogue.All.Where(bug => bug.Story is not null && !RealTimeStories.Contains(bug.Story));
-        bugs = [.. bugs.Union(told.Where((_, at) => at % Shares == share))];
+        bugs = [.. bugs.Union(PlantedChoice.NearestTo(PlantedChoice.ChangedFiles(), told).Take(Chosen))];
         var report = new StringWriter();
         var isRight = PlantedHunt.Run(bugs, Seeds, first: 1, threads: Environment.ProcessorCount, report);
         TestContext.Out.WriteLine(report);

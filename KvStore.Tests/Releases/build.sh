@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Builds the kvd of a released commit into out/releases/COMMIT, unless it is there. Concurrent calls wait for each other.
+# The build is managed: a native one would take minutes, and write the same bytes.
+# usage: KvStore.Tests/Releases/build.sh COMMIT    (status 3: the git history lacks the commit)
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+target=$PWD/out/releases/$1
+mkdir -p out/releases
+exec 9> "$target.lock"
+flock 9
+if [[ -d $target ]]; then exit 0; fi
+git cat-file -e "$1" || exit 3
+
+sources=$(mktemp -d)
+trap 'rm -rf "$sources" "$target.part"' EXIT
+git archive "$1" | tar -x -C "$sources"
+# The compiler server outlives this script, so it must not inherit the lock.
+packaging/compile.sh build "$sources/KvStore.Daemon" -o "$target.part" @KvStore.Tests/unchecked.rsp 9>&-
+mv "$target.part" "$target"
