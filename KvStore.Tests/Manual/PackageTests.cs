@@ -11,6 +11,7 @@ namespace KvStore.Tests.Manual;
 /// Native AOT check them. With KVD_PUBLISH_AOT=1 they are also compiled by it, which takes minutes.
 /// </summary>
 [Slow]
+[Parallelizable]
 internal sealed class PackageTests
 {
     private static readonly bool s_isNative = Environment.GetEnvironmentVariable("KVD_PUBLISH_AOT") == "1";

@@ -15,8 +15,8 @@ namespace KvStore.Tests.Processes;
 /// and every file of every node is intact.
 /// </summary>
 [TestFixture]
-[NonParallelizable]
 [Slow]
+[Parallelizable]
 internal sealed class CorruptDiskTests
 {
     private const int Partitions = 16;

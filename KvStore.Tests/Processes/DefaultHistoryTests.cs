@@ -6,6 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>Mistakes on a new cluster, without any preparation.</summary>
+[Parallelizable]
 internal sealed class DefaultHistoryTests
 {
     [Test]

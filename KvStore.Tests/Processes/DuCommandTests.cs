@@ -11,30 +11,26 @@ namespace KvStore.Tests.Processes;
 [Parallelizable]
 internal sealed class DuCommandTests
 {
-    private KvdCluster _cluster = null!;
+    private static KvdCluster Cluster => SharedCluster.Open;
 
     [OneTimeSetUp]
     public async Task Start()
     {
-        _cluster = new KvdCluster(ClusterOptions.Api);
-        await using var client = await KvClient.ConnectAsync(_cluster.Endpoints);
+        await using var client = await KvClient.ConnectAsync(Cluster.Endpoints);
         string[] keys = ["a:session:1", "a:session:2", "a:user::1", "a:x/y", $"long/{new string('k', 1_000)}/\u202e"];
         foreach (var key in keys) await client.PutAsync(key, "v", new() { Timeout = TimeSpan.FromSeconds(30) });
     }
-
-    [OneTimeTearDown]
-    public void Stop() => _cluster.Dispose();
 
     [TestCase(":", "a:session: 2, a:user: 1")]
     [TestCase("::", "a:user:: 1")]
     [TestCase("/", "a:x/ 1")]
     public async Task A_folder_ends_with_the_first_separator_after_the_prefix(string separator, string folders)
     {
-        var sizes = JsonElement.Parse(_cluster.OutputOf("du", "a:", "--separator", separator, "--json"));
+        var sizes = JsonElement.Parse(Cluster.OutputOf("du", "a:", "--separator", separator, "--json"));
         var rows = sizes.GetProperty("folders").EnumerateArray()
             .Select(row => $"{row.GetProperty("prefix").GetProperty("utf8")} {row.GetProperty("key_count")}");
         (string.Join(", ", rows), sizes.GetProperty("key_count").GetInt32()).ShouldBe((folders, 4));
-        using var http = _cluster.Client();
+        using var http = Cluster.Client();
         var answer = await http.SendAsync($"GET /v1/sizes?prefix=a:&delimiter={separator}");
         answer.Expect(200).Text.Trim().ShouldBe(sizes.GetRawText());
     }
@@ -44,8 +40,8 @@ internal sealed class DuCommandTests
     public async Task A_separator_of_the_wrong_length_is_refused(int length)
     {
         var separator = new string(':', length);
-        _cluster.Operate("du", "--separator", separator).ExitCode.ShouldBe(2);
-        using var http = _cluster.Client();
+        Cluster.Operate("du", "--separator", separator).ExitCode.ShouldBe(2);
+        using var http = Cluster.Client();
         (await http.SendAsync($"GET /v1/sizes?delimiter={separator}")).Expect(400).Text.ShouldContain("1 to 255 bytes");
     }
 
@@ -62,7 +58,7 @@ internal sealed class DuCommandTests
     [Test]
     public void Only_JSON_has_very_long_names_in_full()
     {
-        _cluster.OutputOf("du", "long/").Split('\n').ShouldAllBe(line => line.Length <= 80);
-        _cluster.OutputOf("du", "long/", "--json").ShouldContain(new string('k', 1_000));
+        Cluster.OutputOf("du", "long/").Split('\n').ShouldAllBe(line => line.Length <= 80);
+        Cluster.OutputOf("du", "long/", "--json").ShouldContain(new string('k', 1_000));
     }
 }

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A backup token pulls chains from a real cluster, and an operator restores from them.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class IncrementalSnapshotTests
 {
     private KvdCluster _cluster = null!;

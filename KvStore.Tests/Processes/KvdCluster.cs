@@ -84,10 +84,13 @@ internal sealed class KvdCluster : IDisposable
         WaitUntilLed();
     }
 
+    public static void WaitUntilSafeToStop(KvdProcess node) =>
+        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+
     /// <summary>Restarts a node with another program, as the manual describes it.</summary>
     public void Restart(KvdProcess node, string program)
     {
-        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+        WaitUntilSafeToStop(node);
         node.Stop().ShouldBe(0);
         node.Program = program;
         node.Start();
@@ -176,7 +179,6 @@ internal sealed class KvdCluster : IDisposable
         Variables[Settings.Members.EnvironmentVariable] = string.Join(", ", Nodes.Take(3).Select(node => node.Endpoint));
         Variables[Settings.SecretFile.EnvironmentVariable] = NewSecret(SecretPath);
         Variables[Settings.Partitions.EnvironmentVariable] = $"{_options.Partitions}";
-        Variables[Settings.WalSegment.EnvironmentVariable] = "4MiB";
     }
 
     private ProcessResult Status() =>

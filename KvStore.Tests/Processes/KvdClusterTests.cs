@@ -1,10 +1,12 @@
 using System.Text;
+using KvStore.Tests.Chaos.Nodes;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
 [TestFixture]
+[Parallelizable]
 internal sealed class KvdClusterTests
 {
     [Test]
@@ -15,6 +17,11 @@ internal sealed class KvdClusterTests
         Should.Throw<AssertionException>(() => new KvdCluster(options)).Message.ShouldContain("refused for good");
         Directory.EnumerateDirectories("/proc").Where(process => EnvironmentOf(process).Contains(mark, StringComparison.Ordinal)).ShouldBeEmpty();
     }
+
+    [Test]
+    public void The_nodes_have_different_numbers_of_event_loops() =>
+        SharedCluster.Open.Nodes.Select(node => new ProcessRunner("sh", "-c", HostSize.CountLoops($"{node.Id}")).Output().Trim())
+            .ShouldBe(["4", "1", "16"]);
 
     private static string EnvironmentOf(string process)
     {

@@ -2,6 +2,8 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Daemon.Config;
+using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Harness;
 using NUnit.Framework;
 
@@ -13,9 +15,6 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     /// <summary>A long election timeout. A busy machine may starve a node for a second, and an election fails writes.</summary>
     public static readonly IReadOnlyDictionary<string, string> Patient =
         new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "10s" };
-
-    /// <summary>The nodes n1, n2 and n3 see so many processors, and so differ in their event loops and threads.</summary>
-    private static readonly int[] s_processorCounts = [16, 1, 64];
 
     /// <summary>The status for a bug, and those of SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.</summary>
     private static readonly int[] s_crashStatuses = [1, 132, 133, 134, 135, 136, 139];
@@ -104,7 +103,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         WaitUntilListening();
     }
 
-    /// <summary>Starts the process, and returns at once. It is for tests of a start that fails, or is under way.</summary>
+    /// <summary>Starts the process, and returns at once. It is for tests of a start that fails, or has not finished.</summary>
     public void Launch(params string[] more)
     {
         string[] arguments =
@@ -113,7 +112,11 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
             .. Flag("--http", HttpPort), .. Flag("--api", ApiPort), .. Flag("--etcd", EtcdPort), .. more,
         ];
         var start = new ProcessStartInfo(Program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
-        start.Environment["DOTNET_PROCESSOR_COUNT"] = $"{s_processorCounts[(Name[^1] - 1) % s_processorCounts.Length]}";
+        var number = int.TryParse(Name.AsSpan(1), out var inName) ? inName : 1;
+        start.Environment[HostSize.Variable] = $"{HostSize.Of(number).Processors}";
+
+        // A node fills its first segments with zeros. At the default size, that is most of the cost of a start.
+        start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
         foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;

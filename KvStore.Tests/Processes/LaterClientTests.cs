@@ -11,14 +11,12 @@ namespace KvStore.Tests.Processes;
 [Parallelizable]
 internal sealed class LaterClientTests
 {
-    private static readonly byte[] Key = "key"u8.ToArray();
+    private static readonly byte[] Key = "new"u8.ToArray();
 
     [Test]
     public async Task Is_told_what_a_node_does_not_know()
     {
-        using var cluster = new KvdCluster(new ClusterOptions { Partitions = 64 });
-        cluster.WaitUntilWritable();
-        using var connection = await RawConnection.OpenAsync(cluster.Nodes[0]);
+        using var connection = await RawConnection.OpenAsync(SharedCluster.Open.Nodes[0]);
         var ack = HelloAck.Decode(await connection.AskAsync(FrameType.Hello, output =>
         {
             new Hello { Name = "later", MaxVersion = 9, Features = (Features)ulong.MaxValue & ~Features.AcceptsLz4 }.Encode(output);

@@ -11,8 +11,8 @@ internal sealed class NoHomeDirectoryTests
     public void A_user_without_HOME_and_passwd_entry_can_use_a_token()
     {
         if (RunAsUnknownUser("", "true").ExitCode != 0) Assert.Ignore("this system allows no user namespaces");
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
-        var got = RunAsUnknownUser(cluster.OutputOf("token", "create", "app"), KvdBinary.Ctl, "get", "shop/1", "--timeout", "30s");
+        var cluster = SharedCluster.Secured.With("no-home/1", "book");
+        var got = RunAsUnknownUser(cluster.TokenFor("no-home"), KvdBinary.Ctl, "get", "no-home/1", "--timeout", "30s");
         (got.ExitCode, got.Out.Trim()).ShouldBe((0, "book"), got.Error);
     }
 

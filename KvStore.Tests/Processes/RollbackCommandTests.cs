@@ -12,7 +12,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Key histories, their authors and rollbacks, through all listeners of a secured cluster.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class RollbackCommandTests
 {
     private KvdCluster _cluster = null!;

@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Synchronous cache calls and lease renewals work in a process whose thread pool runs nothing at all.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class StarvedPoolTests
 {
     public const string Verb = "starved-client";

@@ -16,18 +16,23 @@ internal sealed class SteadyLoad : IAsyncDisposable
     private readonly KvClient _client;
     private readonly Task[] _loops;
     private long _done;
+    private volatile bool _isLight;
 
     private SteadyLoad(KvClient client, bool isLight)
     {
         _client = client;
-        _loops = [.. Enumerable.Range(0, Clients).Select(i => Task.Run(() => LoopAsync(i, isLight)))];
+        _isLight = isLight;
+        _loops = [.. Enumerable.Range(0, Clients).Select(i => Task.Run(() => LoopAsync(i)))];
     }
 
     /// <summary>The number of operations that succeeded.</summary>
     public long Done => Volatile.Read(ref _done);
 
     /// <summary>Uses long timeouts for a busy machine. The load only has to make progress (<see cref="Advance"/>) and lose no request.</summary>
-    /// <param name="isLight">Whether each client sends only ten requests a second, which leaves the CPU to other tests.</param>
+    /// <param name="isLight">
+    /// Whether each client sends only ten requests a second, except in <see cref="Advance"/> and <see cref="Restart"/>.
+    /// That leaves the CPU to starting nodes, and to other tests.
+    /// </param>
     public static async Task<SteadyLoad> StartAsync(KvdCluster cluster, bool isLight = false) => new(await KvClient.ConnectAsync(new KvClientOptions
     {
         Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)],
@@ -39,8 +44,21 @@ internal sealed class SteadyLoad : IAsyncDisposable
     public void Advance(int operations)
     {
         var goal = Done + operations;
-        Eventually.Holds(() => Done >= goal || !_errors.IsEmpty);
+        AtFullSpeed(() => Eventually.Holds(() => Done >= goal || !_errors.IsEmpty));
         ShouldHaveNoErrors();
+    }
+
+    /// <summary>Restarts a node with another program. The node stops and hands over its partitions under the full load.</summary>
+    public void Restart(KvdProcess node, string program)
+    {
+        KvdCluster.WaitUntilSafeToStop(node);
+        AtFullSpeed(() =>
+        {
+            Advance(1_000);
+            node.Stop().ShouldBe(0);
+        });
+        node.Program = program;
+        node.Start();
     }
 
     public void ShouldHaveNoErrors() => _errors.ShouldBeEmpty();
@@ -53,14 +71,22 @@ internal sealed class SteadyLoad : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task LoopAsync(int loop, bool isLight)
+    private void AtFullSpeed(Action action)
+    {
+        var wasLight = _isLight;
+        _isLight = false;
+        action();
+        _isLight = wasLight;
+    }
+
+    private async Task LoopAsync(int loop)
     {
         var random = new Random(loop);
         var value = new byte[256];
-        using var pace = isLight ? new PeriodicTimer(TimeSpan.FromMilliseconds(100 + loop)) : null;
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(100 + loop));
         while (!_stop.IsCancellationRequested)
         {
-            if (pace is not null) await pace.WaitForNextTickAsync();
+            if (_isLight) await pace.WaitForNextTickAsync();
             var key = Encoding.UTF8.GetBytes($"load{random.Next(Keys)}");
             try
             {

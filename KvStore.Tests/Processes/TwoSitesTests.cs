@@ -4,6 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>Five real nodes in two sites, with the commands of the guide and the runbooks.</summary>
+[Parallelizable]
 internal sealed class TwoSitesTests
 {
     private const int Records = 200;

@@ -26,22 +26,19 @@ internal sealed class UpgradeTests
     public async Task Finalizing_an_upgrade_raises_the_feature_level_and_prevents_a_downgrade()
     {
         using var cluster = new KvdCluster(ClusterOptions.Failover);
-        await using (var load = await SteadyLoad.StartAsync(cluster))
+        await using (var load = await SteadyLoad.StartAsync(cluster, isLight: true))
         {
             foreach (var node in cluster.Nodes)
             {
-                load.Advance(300);
-                cluster.Restart(node, _newer.Program);
+                load.Restart(node, _newer.Program);
                 if (node == cluster["n2"])
                     Eventually.Holds(() => Finalize(cluster),
                         end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
             }
 
             // Until the level rises, a node can be downgraded.
-            load.Advance(300);
-            cluster.Restart(cluster["n1"], KvdBinary.Path);
-            load.Advance(300);
-            cluster.Restart(cluster["n1"], _newer.Program);
+            load.Restart(cluster["n1"], KvdBinary.Path);
+            load.Restart(cluster["n1"], _newer.Program);
 
             var news = Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);

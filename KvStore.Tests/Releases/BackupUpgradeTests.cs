@@ -6,8 +6,8 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>Snapshots, increments and their tables beside the real builds of the releases.</summary>
 [TestFixture]
-[NonParallelizable]
 [Slow]
+[Parallelizable]
 internal sealed class BackupUpgradeTests
 {
     [Test]

@@ -9,6 +9,7 @@ namespace KvStore.Tests.Releases;
 /// <summary>`kvd storage convert` on directories that the real build of format 0 has written.</summary>
 [TestFixture]
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
+[Parallelizable]
 internal sealed class ConvertTests : IDisposable
 {
     private readonly Release _release = new(Release.First);

@@ -27,7 +27,7 @@ internal sealed class CoordinationUpgradeTests
     public async Task A_watch_needs_the_new_release_everywhere_and_the_rest_needs_a_final_upgrade()
     {
         using var cluster = new KvdCluster(new ClusterOptions { Program = _old.Program, Partitions = Partitions, HasFailover = true });
-        await using var load = await SteadyLoad.StartAsync(cluster);
+        await using var load = await SteadyLoad.StartAsync(cluster, isLight: true);
         Succeeds(_old.Kvctl(cluster.Endpoints, "put", "web/a", "1", "--strong"));
 
         Install(cluster, KvdBinary.Path, "n1", "n2");

@@ -24,14 +24,13 @@ internal sealed class RollingUpgradeTests
         var backups = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
         if (hasIncrements) released.Kvctl(cluster.Endpoints, "snapshot", "save", "--incremental", backups).ExitCode.ShouldBe(0);
         var written = new List<StoredValue>();
-        await using (var load = await SteadyLoad.StartAsync(cluster))
+        await using (var load = await SteadyLoad.StartAsync(cluster, isLight: true))
         {
             foreach (var program in (string[])[KvdBinary.Path, released.Program, KvdBinary.Path])
             {
                 foreach (var node in cluster.Nodes)
                 {
-                    load.Advance(1000);
-                    cluster.Restart(node, program);
+                    load.Restart(node, program);
                     cluster.WaitUntilWritable();
                     written.AddRange(WriteWithBothClients(released, node, $"step/{written.Count:00}"));
                     StoredValue.Parse(released.Kvctl(node.Endpoint, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);

@@ -7,6 +7,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>The second cluster of record.sh: two teams in two zones, and the absent n6 with stale replicas.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class StoredSitesTests
 {
     private static readonly string[] s_memberFields = ["name", "zone", "team", "absent", "replicas", "preferred"];

@@ -13,6 +13,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>Every name that a release has offered to programs still exists. If one of these tests fails, hide the old name, and do not edit the list.</summary>
 [TestFixture]
+[Parallelizable]
 internal sealed class SurfaceTests
 {
     [TestCaseSource(typeof(Release), nameof(Release.All))]

@@ -10,6 +10,7 @@ namespace KvStore.Tests.Daemon.Backup;
 [Slow]
 [TestFixture(false)]
 [TestFixture(true)]
+[Parallelizable]
 internal sealed class CopyBackendTests(bool isCurrent) : CopyFixture
 {
     protected override string RclonePath => isCurrent ? CurrentRclone.Require() : base.RclonePath;

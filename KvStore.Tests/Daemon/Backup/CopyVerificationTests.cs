@@ -10,6 +10,7 @@ namespace KvStore.Tests.Daemon.Backup;
 
 /// <summary>`snapshot copy` reads the newest chain back.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class CopyVerificationTests : CopyFixture
 {
     private const string Failed = "has failed its verification";

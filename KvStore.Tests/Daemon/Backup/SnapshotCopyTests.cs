@@ -10,6 +10,7 @@ namespace KvStore.Tests.Daemon.Backup;
 
 /// <summary>`snapshot copy` to a local remote.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class SnapshotCopyTests : CopyFixture
 {
     [Test]

@@ -10,6 +10,7 @@ namespace KvStore.Tests.Processes.Clients;
 
 /// <summary>The programs of docs/how-to/use-python-and-node.md, outside the sources, with the installed packages and a secured cluster.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class ClientPackageTests
 {
     /// <summary>Only Debian's Python has Debian's modules.</summary>

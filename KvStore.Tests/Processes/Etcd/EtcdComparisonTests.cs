@@ -10,6 +10,7 @@ namespace KvStore.Tests.Processes.Etcd;
 /// <summary>kvd and the etcd in PATH get the same random calls, valid or not. Their answers and events must be equal, including every revision.</summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed partial class EtcdComparisonTests
 {
     private const int Calls = 4000;

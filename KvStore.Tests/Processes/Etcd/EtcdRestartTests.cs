@@ -12,6 +12,7 @@ namespace KvStore.Tests.Processes.Etcd;
 /// </summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed class EtcdRestartTests
 {
     private KvdCluster _cluster = null!;

@@ -2,23 +2,15 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Processes.Services;
 
-/// <summary>A cluster that the tests of a fixture share, each with a key of its own.</summary>
+/// <summary>Runs kvctl against the shared cluster. Each test has a key of its own.</summary>
 internal abstract class ServiceFixture
 {
     /// <summary>A command that runs until the test types a line, which is its exit status.</summary>
     protected static readonly string[] Obedient = ["--", "sh", "-c", "echo running; read status; exit $status"];
 
-    protected KvdCluster Cluster { get; private set; } = null!;
+    protected virtual KvdCluster Cluster => SharedCluster.Open;
 
-    protected virtual ClusterOptions Options => ClusterOptions.Default;
-
-    protected static string Key => $"{{{TestContext.CurrentContext.Test.ID}}}/key";
-
-    [OneTimeSetUp]
-    public void StartCluster() => Cluster = new KvdCluster(Options);
-
-    [OneTimeTearDown]
-    public void StopCluster() => Cluster.Dispose();
+    protected static string Key => $"{SharedCluster.Prefix}key";
 
     protected BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
 

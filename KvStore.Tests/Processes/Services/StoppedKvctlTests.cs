@@ -8,8 +8,16 @@ namespace KvStore.Tests.Processes.Services;
 [Parallelizable]
 internal sealed class StoppedKvctlTests : ServiceFixture
 {
+    private KvdCluster _cluster = null!;
+
+    protected override KvdCluster Cluster => _cluster;
+
     /// <summary>No lease expires during the first five election timeouts, so these tests need the usual one.</summary>
-    protected override ClusterOptions Options => ClusterOptions.Failover;
+    [OneTimeSetUp]
+    public void StartCluster() => _cluster = new KvdCluster(ClusterOptions.Failover);
+
+    [OneTimeTearDown]
+    public void StopCluster() => _cluster.Dispose();
 
     [Test]
     [Slow]

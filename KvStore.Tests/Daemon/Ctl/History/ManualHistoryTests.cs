@@ -8,6 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.History;
 
 /// <summary>The history that a new cluster has: all keys, but only their manual changes.</summary>
+[Parallelizable]
 internal sealed class ManualHistoryTests
 {
     [Test]

@@ -7,6 +7,7 @@ namespace KvStore.Tests.Daemon.Ctl.History;
 /// rollback, restore, sync and import among expiries, leases, concurrent writers, late merges and clock jumps.
 /// KVD_SIM_SEEDS and KVD_SIM_FIRST choose other seeds.
 /// </summary>
+[Parallelizable]
 internal sealed class UndoModelTests
 {
     [Test]

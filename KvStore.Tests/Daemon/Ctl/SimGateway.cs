@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
 
-namespace KvStore.Tests.Daemon.Ctl.History;
+namespace KvStore.Tests.Daemon.Ctl;
 
 /// <summary>Runs the real kvctl against the first node of a simulated cluster. The world runs only while a request waits.</summary>
 internal sealed class SimGateway : IAsyncDisposable
@@ -13,9 +13,17 @@ internal sealed class SimGateway : IAsyncDisposable
     private readonly ScriptedNode _node = new();
     private readonly Lock _gate = new();
     private readonly SimClock _trueClock;
+    private readonly SimWorld _world;
+
+    /// <summary>Starts a cluster of three nodes.</summary>
+    public SimGateway()
+        : this(new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led())
+    {
+    }
 
     public SimGateway(SimCluster cluster)
     {
+        _world = cluster.World;
         _trueClock = new SimClock(cluster.World);
         Author? author = null;
         _node.On(FrameType.Hello, body => Locked(() =>
@@ -35,11 +43,8 @@ internal sealed class SimGateway : IAsyncDisposable
             var members = topology.Members.Select(member => member with { Address = _node.Address }).ToList();
             return ScriptedReply.Of(FrameType.TopologyReply, (topology with { Members = members }).Encode);
         }));
-        FrameType[] forwarded =
-        [
-            FrameType.Write, FrameType.Get, FrameType.Scan, FrameType.KeyHistory, FrameType.PurgeHistory, FrameType.Sizes,
-            FrameType.ChangeTopology, FrameType.Export,
-        ];
+        var forwarded = Enum.GetValues<FrameType>()
+            .Where(type => type != FrameType.Topology && RequestTypes.Find(type)?.Server == RequestServer.Coordinator);
         foreach (var type in forwarded)
             _node.On(type, body => Locked(() => Forward(type, body)));
 
@@ -53,6 +58,12 @@ internal sealed class SimGateway : IAsyncDisposable
         }
     }
 
+    /// <summary>The endpoint for other clients.</summary>
+    public string Address => _node.Address;
+
+    /// <summary>The environment of kvctl.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
     /// <summary>The right time, whatever the nodes' clocks say. The host of kvctl has it, too.</summary>
     public long NowMs => _trueClock.WallMs;
 
@@ -64,6 +75,13 @@ internal sealed class SimGateway : IAsyncDisposable
 
     /// <summary>Runs after each write of kvctl, and may replace the cluster's reply.</summary>
     public Func<ScriptedReply?>? AfterWrite { get; set; }
+
+    public void Advance(long milliseconds)
+    {
+        lock (_gate) _world.RunFor(milliseconds * 1_000_000);
+    }
+
+    public Task<CtlRun> RunAsync(params string[] words) => RunAsync(isTerminal: false, words);
 
     /// <param name="isTerminal">Whether a user sits there, and answers yes.</param>
     public async Task<CtlRun> RunAsync(bool isTerminal, params string[] words)
@@ -82,7 +100,7 @@ internal sealed class SimGateway : IAsyncDisposable
             InIsTerminal = isTerminal,
             OutIsTerminal = isTerminal,
             ErrorIsTerminal = isTerminal,
-            Environment = _ => null,
+            Environment = name => Variables.GetValueOrDefault(name),
             Time = new SimTime(this),
         };
         var code = await CtlMain.RunAsync([.. words, "--endpoints", _node.Address, "--timeout", "60s"], streams, default);
