@@ -30,7 +30,7 @@ usage: ./build.sh VERB [arguments]
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
-  lint                check the shell scripts and the Python and Node clients, and build the benchmarks with analyzers
+  lint                run the analyzers, and check the shell scripts and the Python and Node clients
   package [--client]  a .deb and an rpm in out, and the clients' packages in out/nuget and out/clients; with --client, only those
   image               out/kvd-VERSION-ARCHITECTURE.oci.tar: a container image from this machine's libraries, for podman and Docker
   release             out/release: packages and archives for x86-64 and arm64, the clients' packages and a list of components, built twice and compared
@@ -138,7 +138,7 @@ dev() {
 quick() {
   if [[ $# != 1 ]]; then usage >&2; exit 2; fi
   need_sdk
-  phase "compiling the tests" packaging/compile.sh build KvStore.Tests -p:RunAnalyzers=false
+  phase "compiling the tests" packaging/compile.sh build KvStore.Tests
   KVD_BINARY=$PWD/KvStore.Daemon/bin/Debug/net10.0/kvd \
     exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
 }
@@ -199,7 +199,7 @@ format() {
   need_sdk
   case ${1:-} in
     '') dotnet format kvstore.sln ;;
-    # Each build enforces the analyzers and the style rules, and StyleTests checks the order of imports.
+    # 'lint' enforces the analyzers and the style rules, and StyleTests checks the order of imports.
     --verify) dotnet format whitespace . --folder --verify-no-changes --exclude out '**/bin' '**/obj' ;;
     *) usage >&2; exit 2 ;;
   esac
@@ -213,7 +213,7 @@ lint_clients() {
   say "mypy, flake8 and tsc passed the clients"
 }
 
-# Checks every file that has a sh or bash shebang, the Python and Node clients, and the one project that 'test' does not build.
+# Checks every file that has a sh or bash shebang, the Python and Node clients, and all C# sources.
 lint() {
   need shellcheck shellcheck
   local file scripts=()
@@ -224,7 +224,10 @@ lint() {
   say "shellcheck passed ${#scripts[@]} scripts"
   lint_clients
   need_sdk
-  packaging/compile.sh build KvStore.Bench -c Release
+  local project
+  for project in KvStore.Tests KvStore.Bench; do
+    phase "analyzing $project and what it uses" packaging/compile.sh build "$project" -c Release -p:RunAnalyzers=true
+  done
 }
 
 package() {

@@ -108,7 +108,7 @@ run_tests() {
   need_sdk
   need_linker
   need_or_skip need openssl openssl
-  phase "compiling and analyzing the sources" packaging/compile.sh build KvStore.Tests -c Release
+  phase "compiling the sources" packaging/compile.sh build KvStore.Tests -c Release
   local results=$PWD/out/tests/$name in_memory status=0 unexpected=0 passed
   rm -rf "$results"
   mkdir -p "$results"

@@ -3,8 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# It builds in out/dev. Otherwise a later build would reuse this output, and skip the analyzers.
-packaging/compile.sh build KvStore.Daemon -c Release -p:RunAnalyzers=false -p:PublishAot=false --artifacts-path out/dev
+# It builds in out/dev, so that a later build does not replace the files of a running cluster.
+packaging/compile.sh build KvStore.Daemon -c Release -p:PublishAot=false --artifacts-path out/dev
 
 # A script tells the program where the runtime is, because the SDK may be installed anywhere.
 root=$(dirname "$(dirname "$(dotnet --list-runtimes | sed -nE '$s/.*\[(.*)\]$/\1/p')")")

@@ -9,4 +9,6 @@ export DOTNET_TieredPGO=0 DOTNET_gcConcurrent=0 DOTNET_GCDynamicAdaptationMode=0
 # Each processor has a heap. Together, they allocate 512 MiB between two collections.
 DOTNET_GCgen0size=$(printf %x $((512 * 1024 * 1024 / $(nproc))))
 export DOTNET_GCgen0size
+# The analyzers take half of a build's time, so only './build.sh lint' turns them on.
+export RunAnalyzers=false
 exec dotnet "$@" -nologo -v quiet

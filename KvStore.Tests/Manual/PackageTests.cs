@@ -23,7 +23,7 @@ internal sealed class PackageTests
     [OneTimeSetUp]
     public void Pack()
     {
-        Run(Path.Combine(SourceFiles.Root, "packaging/build-nuget.sh"), PathOf("feed"));
+        Run(Path.Combine(SourceFiles.Root, "packaging/build-nuget.sh"), PathOf("feed"), "-p:RunAnalyzers=false");
 
         // The user's package cache may hold an older build with this version. So it supplies only the dependencies, which the build has just restored.
         var cache = Run("dotnet", "nuget", "locals", "global-packages", "--list").Split(": ")[1].Trim();
