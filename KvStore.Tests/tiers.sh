@@ -80,14 +80,6 @@ build_for_tests() {
   build -p:NativeDebugSymbols=false
 }
 
-# The tests of upgrades come late in the slow tier, and then find their releases built. They report a failed build.
-build_releases() {
-  local folder
-  for folder in KvStore.Tests/Releases/*/; do
-    SharedCompilationId=kvd-releases nice -n 10 KvStore.Tests/Releases/build.sh "$(basename "$folder")" > /dev/null 2>&1 || true
-  done
-}
-
 # Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
   local name=short tier='TestCategory!=Slow' workers=4 filter='' arguments=()
@@ -120,7 +112,6 @@ run_tests() {
   in_memory=$!
   # A background job does not see Ctrl-C.
   trap 'for_background_processes kill -KILL' EXIT
-  if [[ $tier == TestCategory=Slow && -z $filter ]]; then build_releases & fi
   if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
   phase "compiling to native code" build_for_tests
   # At normal priority, they would disturb the real-time tests.
