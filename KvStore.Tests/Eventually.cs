@@ -13,7 +13,7 @@ internal static class Eventually
     /// <summary>The default deadline. It is so generous that a busy machine does not miss it.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
-    /// <summary>The deadline for an effect that a lease's expiry or a timeout would also have, only later.</summary>
+    /// <summary>A short deadline. It shows that no expiry or timeout has caused the effect.</summary>
     public static readonly TimeSpan Promptly = TimeSpan.FromSeconds(20);
 
     /// <summary>Repeats an attempt until its result satisfies the condition, and returns that result.</summary>

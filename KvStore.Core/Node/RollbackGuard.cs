@@ -6,6 +6,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node;
 
 /// <summary>Stands between the network and a node, so that its <see cref="OldCopyDetector"/> sees each connection and each frame first.</summary>
+/// <remarks>The name is released. Its "rollback" means an old copy, and has nothing to do with `kvctl rollback`.</remarks>
 /// <param name="fatal">Takes the node out, a moment after it has stopped taking frames.</param>
 public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerListener
 {

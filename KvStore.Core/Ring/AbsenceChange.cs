@@ -36,7 +36,8 @@ internal static class AbsenceChange
                 .Select(member => dead.Contains(member) ? member with { Absence = member.Absence.Begun(view.NowMs) } : member),
         ];
         var wanted = Placed(topology, members, view.Held(topology));
-        if (names.Count > 0 && SpaceCheck.Shortages(topology, wanted, view).FirstOrDefault().Reason is { } reason)
+        var isAutomatic = names.Count > 0;
+        if (isAutomatic && SpaceCheck.Shortages(topology, wanted, view).FirstOrDefault().Reason is { } reason)
             throw new ChangeRefusedException(reason, KvError.DiskFull);
         return BeginEach(topology, OperationKind.Retire, dead, members, wanted, view);
     }

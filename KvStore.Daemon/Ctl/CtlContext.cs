@@ -125,7 +125,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         Endpoints = settings.Endpoints,
         Credentials = settings.Credentials,
         Timeout = settings.Timeout,
-        Origin = settings.Origin,
+        WriteOrigin = settings.WriteOrigin,
         Name = $"kvctl {BuildInfo.Version}",
     };
 

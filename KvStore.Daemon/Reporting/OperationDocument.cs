@@ -13,7 +13,7 @@ internal static class OperationDocument
 
     public static readonly Fields<OperationProgress> Fields = new Fields<OperationProgress>()
         .Add("id", Shape.Wide, op => op.Operation.Id, "operation ID, for 'kvctl op'")
-        .Add("kind", Shape.Word<OperationKind>(), op => op.Operation.Kind, "type of the operation")
+        .Add("kind", Shape.Word<OperationKind>(), op => op.Operation.Kind, "type of the operation; retire is a rebuild")
         .Add("title", Shape.Text, op => op.Operation.Title, "human-readable title")
         .Add("node", Shape.OptionalText, op => op.Operation.Name, "the node that joins, leaves or is replaced")
         .Add("successor", Shape.OptionalText, op => op.Operation.SuccessorName, "the replacement node")

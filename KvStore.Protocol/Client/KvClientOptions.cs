@@ -78,8 +78,8 @@ public sealed record KvClientOptions
     /// <summary>The login user of an operator, for the author of changes.</summary>
     internal string User { get; init; } = "";
 
-    /// <inheritdoc cref="Hello.Origin"/>
-    internal WriteOrigin Origin { get; init; }
+    /// <inheritdoc cref="Hello.WriteOrigin"/>
+    internal WriteOrigin WriteOrigin { get; init; }
 
     /// <summary>See <see cref="KvClient.OnOwnThreads"/>.</summary>
     internal bool HasOwnThreads { get; init; }

@@ -79,7 +79,7 @@ internal sealed class NodeConnection : IDisposable
             Name = options.Name,
             ClusterId = options.ClusterId,
             User = options.User,
-            Origin = options.Origin,
+            WriteOrigin = options.WriteOrigin,
             Features = compresses ? Features.AcceptsLz4 : default,
         };
         var startMs = Deadline.NowMs;

@@ -39,12 +39,12 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
     public static Author Unknown { get; } = new(AuthorKind.Unknown, "", "");
 
     /// <summary>A manual origin needs <see cref="FeatureLevel.ManualChanges"/>.</summary>
-    public WriteOrigin Origin { get; init; }
+    public WriteOrigin WriteOrigin { get; init; }
 
-    public bool IsManual => Origin.IsManual;
+    public bool IsManual => WriteOrigin.IsManual;
 
     /// <inheritdoc cref="WriteOrigin.Message"/>
-    public string? Message => Origin.Message;
+    public string? Message => WriteOrigin.Message;
 
     /// <summary>The name of the token, or empty.</summary>
     public string TokenName => Kind == AuthorKind.Token ? Name : "";
@@ -65,7 +65,7 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         writer.UInt8((byte)((byte)Kind | (IsManual ? ManualFlag : 0)));
         writer.String(Name.Length > MaxChars ? Name[..MaxChars] : Name);
         writer.String(Host.Length > MaxChars ? Host[..MaxChars] : Host);
-        if (Origin.IsManual) writer.String(Origin.Message);
+        if (WriteOrigin.IsManual) writer.String(WriteOrigin.Message);
     }
 
     public static Author Decode(ref WireReader reader)
@@ -73,7 +73,7 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         var kind = reader.ReadUInt8();
         return new((AuthorKind)(kind & ~ManualFlag), reader.ReadString(), reader.ReadString())
         {
-            Origin = (kind & ManualFlag) == 0 ? WriteOrigin.Program : WriteOrigin.Manual(reader.ReadString()),
+            WriteOrigin = (kind & ManualFlag) == 0 ? WriteOrigin.Program : WriteOrigin.Manual(reader.ReadString()),
         };
     }
 }

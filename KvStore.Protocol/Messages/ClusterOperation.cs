@@ -14,7 +14,10 @@ public enum OperationKind : byte
     /// <summary>Replicas are spread again. If the operation names a node, that node takes its share back after a rebuild.</summary>
     Rebalance = 4,
 
-    /// <summary>The cluster moves the replicas of a dead member to others.</summary>
+    /// <summary>
+    /// A rebuild: other nodes take the replicas of a member that is down. The name is released, so it stays.
+    /// Below feature level 4, the operation also removes the member.
+    /// </summary>
     Retire = 5,
 }
 

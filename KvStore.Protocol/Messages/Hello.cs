@@ -67,7 +67,7 @@ public sealed record Hello
     internal string User { get; init; } = "";
 
     /// <summary>Whether a program or a person makes the connection's writes.</summary>
-    internal WriteOrigin Origin { get; init; }
+    internal WriteOrigin WriteOrigin { get; init; }
 
     public void Encode(IBufferWriter<byte> output)
     {
@@ -88,7 +88,7 @@ public sealed record Hello
         writer.UInt64(RecoveredLsn);
         writer.UInt8(FeatureLevel);
         writer.String(User);
-        Origin.Encode(ref writer);
+        WriteOrigin.Encode(ref writer);
         writer.Complete();
     }
 
@@ -122,7 +122,7 @@ public sealed record Hello
             RecoveredLsn = reader.ReadUInt64(),
             FeatureLevel = reader.ReadUInt8(),
             User = reader.ReadString(),
-            Origin = WriteOrigin.Decode(ref reader),
+            WriteOrigin = WriteOrigin.Decode(ref reader),
         };
     }
 }

@@ -89,12 +89,12 @@ public sealed record RecordedChange
     /// </summary>
     internal static void Encode(ref WireWriter writer, RecordedChange change)
     {
-        EncodeStored(ref writer, change with { By = change.By with { Origin = WriteOrigin.Program } });
+        EncodeStored(ref writer, change with { By = change.By with { WriteOrigin = WriteOrigin.Program } });
         writer.UInt64((ulong)change.LogMs);
         writer.UInt64((ulong)change.MergedMs);
         writer.UInt64((ulong)(change.Doubt?.EarliestMs ?? 0));
         writer.UInt64((ulong)(change.Doubt?.LatestMs ?? 0));
-        change.By.Origin.Encode(ref writer);
+        change.By.WriteOrigin.Encode(ref writer);
     }
 
     /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
@@ -120,7 +120,7 @@ public sealed record RecordedChange
             LogMs = logMs,
             MergedMs = mergedMs,
             Doubt = latestMs == 0 ? null : (earliestMs, latestMs),
-            By = change.By with { Origin = WriteOrigin.Decode(ref reader) },
+            By = change.By with { WriteOrigin = WriteOrigin.Decode(ref reader) },
         };
     }
 

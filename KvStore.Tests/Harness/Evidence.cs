@@ -19,7 +19,7 @@ internal static partial class Evidence
     {
         var processes = TestProcesses.Of(test).ToList();
         if (processes.Count == 0) return "";
-        var folder = Path.Combine(SourceFiles.Root, "out", "failures", $"{FileName(test.Name)}.{test.Id}");
+        var folder = Path.Combine(SourceFiles.Root, "out", "failures", $"{FileName($"{test.TypeInfo?.Name}-{test.Name}")}.{test.Id}");
         if (Directory.Exists(folder)) Directory.Delete(folder, recursive: true);
         Directory.CreateDirectory(folder);
         var status = new StringBuilder();

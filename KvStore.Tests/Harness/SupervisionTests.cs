@@ -38,7 +38,7 @@ internal sealed class SupervisionTests
         report.ShouldContain(cause, customMessage: output);
         var folder = Regex.Match(report, $"{Evidence.Heading}(.*)").Groups[1].Value;
         File.ReadAllText($"{folder}/1-n1.log").ShouldContain("listens on");
-        File.ReadAllText($"{folder}/status.txt").ShouldMatch("1-n1: running\n(healthy|degraded)");
+        File.ReadAllText($"{folder}/status.txt").ShouldMatch("1-n1: running at .*\n(healthy|degraded)");
         Directory.Delete(folder, recursive: true);
     }
 

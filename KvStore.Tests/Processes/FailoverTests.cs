@@ -76,7 +76,7 @@ internal sealed class FailoverTests
 
         alone.Kill();
         KvdProcess.Start(others);
-        cluster.WaitUntilLed();
+        cluster.WaitForPrimaries();
         alone.Start();
         cluster.WaitUntilWritable();
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));

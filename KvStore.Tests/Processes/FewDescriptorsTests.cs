@@ -41,7 +41,7 @@ internal sealed class FewDescriptorsTests
         for (var i = 1; i <= Writes; i++) await PutAsync(cluster, client, i);
         Limit(node, before);
         crowd.ForEach(connection => connection.Dispose());
-        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", $"key{Writes}", "--local").ExitCode, code => code == 0);
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", $"key{Writes}", "--nearest").ExitCode, code => code == 0);
         node.Log.ShouldContain("accept on ");
     }
 

@@ -19,7 +19,7 @@ internal sealed class KvdCluster : IDisposable
     public KvdCluster(ClusterOptions options)
     {
         _options = options;
-        Variables = options.HasFailover ? [] : KvdProcess.Patient.ToDictionary();
+        Variables = options.HasFailover ? [] : KvdProcess.LongElectionTimeout.ToDictionary();
         foreach (var (name, value) in options.Variables) Variables[name] = value;
         Nodes = [.. Enumerable.Range(1, options.Nodes).Select(number => NewNode($"n{number}", options.Program))];
         try
@@ -48,7 +48,7 @@ internal sealed class KvdCluster : IDisposable
     public string Endpoints => string.Join(',', Nodes.Select(n => n.Endpoint));
 
     /// <summary>Waits until every partition has a primary, though a node may be missing.</summary>
-    public void WaitUntilLed() => Eventually.Holds(Status, IsLed);
+    public void WaitForPrimaries() => Eventually.Holds(Status, IsLed);
 
     /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
     public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
@@ -81,7 +81,7 @@ internal sealed class KvdCluster : IDisposable
         Eventually.Holds(() => Kvctl.Run(node.Endpoint, "put", key, value, "--fast"), put => put.ExitCode == 0);
         node.Kill();
         KvdProcess.Start(others);
-        WaitUntilLed();
+        WaitForPrimaries();
     }
 
     public static void WaitUntilSafeToStop(KvdProcess node) =>
@@ -128,11 +128,11 @@ internal sealed class KvdCluster : IDisposable
     public ProcessResult Done(params string[] words)
     {
         var result = Operate(words);
-        result.ExitCode.ShouldBe(0, $"{result}");
+        result.ExitCode.ShouldBe(0, $"kvctl {string.Join(' ', words)}: {result}");
         return result;
     }
 
-    /// <summary>Writes a first record.</summary>
+    /// <summary>Writes a first record, and retries until that succeeds.</summary>
     public KvdCluster With(string key, string value)
     {
         Retry(Nodes[0].LocalSocket, "put", key, value);
@@ -184,14 +184,14 @@ internal sealed class KvdCluster : IDisposable
     private ProcessResult Status() =>
         Kvctl.Run(_options.IsSecured || _options.IsStatic ? Nodes[0].LocalSocket : Endpoints, "cluster", "status", "--json");
 
-    private static ProcessResult Retry(string socket, params string[] order) => Retry(() => socket, order);
+    private static ProcessResult Retry(string socket, params string[] arguments) => Retry(() => socket, arguments);
 
     /// <summary>Repeats a command until it succeeds.</summary>
     /// <param name="endpoints">Returns the endpoints for each attempt.</param>
-    public static ProcessResult Retry(Func<string> endpoints, params string[] order)
+    public static ProcessResult Retry(Func<string> endpoints, params string[] arguments)
     {
-        var result = Eventually.Holds(() => Kvctl.Run(endpoints(), order), r => r.ExitCode is 0 or Usage);
-        return result.ExitCode == 0 ? result : throw new AssertionException($"refused for good: {result}");
+        var result = Eventually.Holds(() => Kvctl.Run(endpoints(), arguments), r => r.ExitCode is 0 or Usage);
+        return result.ExitCode == 0 ? result : throw new AssertionException($"usage error: {result}");
     }
 
     /// <summary>Whether a JSON status says that every partition has a primary and all nodes are up. They may be slow on a busy machine.</summary>

@@ -14,7 +14,7 @@ internal sealed class KvdClusterTests
     {
         var mark = Guid.NewGuid().ToString("N");
         var options = new ClusterOptions { Partitions = 17, Variables = new Dictionary<string, string> { ["MARK"] = mark } };
-        Should.Throw<AssertionException>(() => new KvdCluster(options)).Message.ShouldContain("refused for good");
+        Should.Throw<AssertionException>(() => new KvdCluster(options)).Message.ShouldContain("usage error");
         Directory.EnumerateDirectories("/proc").Where(process => EnvironmentOf(process).Contains(mark, StringComparison.Ordinal)).ShouldBeEmpty();
     }
 

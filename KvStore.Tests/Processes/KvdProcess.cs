@@ -13,7 +13,7 @@ namespace KvStore.Tests.Processes;
 internal sealed class KvdProcess : ITestProcess, IDisposable
 {
     /// <summary>A long election timeout. A busy machine may starve a node for a second, and an election fails writes.</summary>
-    public static readonly IReadOnlyDictionary<string, string> Patient =
+    public static readonly IReadOnlyDictionary<string, string> LongElectionTimeout =
         new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "10s" };
 
     /// <summary>The status for a bug, and those of SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.</summary>
@@ -106,6 +106,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     /// <summary>Starts the process, and returns at once. It is for tests of a start that fails, or has not finished.</summary>
     public void Launch(params string[] more)
     {
+        if (IsRunning) throw new InvalidOperationException($"{Name} is already running");
         string[] arguments =
         [
             "run", "--data-dir", DataDirectory, "--listen", Endpoint, "--name", Name,
@@ -120,7 +121,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
-        else if (!IsRunning) WaitForExit();
+        else WaitForExit();
         _earlierCrash = Crash;
         _logOfEarlierStarts = Log.Length;
         _process = Process.Start(start)!;
@@ -141,9 +142,9 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     public string Status()
     {
         if (_keptStatus is not null) return _keptStatus;
-        if (!IsRunning) return _process is null ? "never started" : $"exited with status {ExitCode}";
+        if (!IsRunning) return _process is null ? "never started" : $"exited with status {ExitCode} at {Endpoint}";
         var status = Kvctl.Run(LocalSocket, "cluster", "status", "--timeout", "5s");
-        return $"running\n{status.Out}{status.Error}";
+        return $"running at {Endpoint}\n{status.Out}{status.Error}";
     }
 
     /// <summary>Records the status before the disposal. NUnit knows only afterwards whether the test has failed.</summary>

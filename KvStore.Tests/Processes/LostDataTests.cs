@@ -24,6 +24,7 @@ internal sealed class LostDataTests
         Replace("n3", cluster["n1"], node);
         cluster.WaitUntilWritable();
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldBe("v\n");
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", "key", "--nearest"), own => own.Out == "v\n");
 
         // The node's old disk might turn up again.
         Eventually.Holds(() => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
@@ -38,7 +39,7 @@ internal sealed class LostDataTests
         using var cluster = new KvdCluster(ClusterOptions.Failover);
         Put(cluster.Endpoints, "key", "v");
         var left = cluster["n1"];
-        Eventually.Holds(() => Kvctl.Run(left.Endpoint, "get", "key", "--local"), read => read.Out == "v\n");
+        Eventually.Holds(() => Kvctl.Run(left.Endpoint, "get", "key", "--nearest"), read => read.Out == "v\n");
         foreach (var node in cluster.Nodes.Skip(1))
         {
             node.Kill();

@@ -64,13 +64,13 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         try
         {
             if (!process.WaitForExit(Timeout) || !Task.WaitAll([output, error], Timeout))
-                throw new TimeoutException($"not within {Timeout}: {this}");
+                throw new TimeoutException($"not within {Timeout}");
             return new ProcessResult(process.ExitCode, output.Result, error.Result);
         }
         catch (Exception failure) when (failure is TimeoutException or ThreadInterruptedException)
         {
             process.Kill(entireProcessTree: true);
-            throw;
+            throw new TimeoutException($"this command has not ended: {this}", failure);
         }
     }
 

@@ -44,6 +44,7 @@ internal sealed class RejoinProcessTests
         other.Start();
         Rejoins(cluster, node);
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldContain("v");
+        Eventually.Holds(() => Kvctl.Run(node.Endpoint, "get", "key", "--nearest"), own => own.Out == "v\n");
     }
 
     /// <summary>The node's WAL is intact, but the store that belongs to it is gone.</summary>

@@ -86,7 +86,7 @@ internal sealed class UpgradeTests
         Refused(old).ShouldContain($"n1 runs an older release than this cluster allows: install kvd {NewerRelease.Level.Release} or newer there");
 
         // A new node with the old release is refused too.
-        using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdProcess.Patient);
+        using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdProcess.LongElectionTimeout);
         joining.Start();
         var invitation = KvdCluster.Retry(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
         Eventually.Holds(() => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),

@@ -103,7 +103,7 @@ internal sealed class CoordinationUpgradeTests
     public void A_new_cluster_does_not_begin_with_a_node_of_the_old_release()
     {
         var directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-        KvdProcess[] nodes = [.. ((string[])["n1", "n2", "n3"]).Select(name => new KvdProcess(name, directory, KvdProcess.Patient))];
+        KvdProcess[] nodes = [.. ((string[])["n1", "n2", "n3"]).Select(name => new KvdProcess(name, directory, KvdProcess.LongElectionTimeout))];
         try
         {
             nodes[2].Program = _old.Program;

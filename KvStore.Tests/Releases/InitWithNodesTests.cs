@@ -123,7 +123,7 @@ internal sealed class InitWithNodesTests : IDisposable
 
     private KvdProcess Start(string name)
     {
-        var node = new KvdProcess(name, _directory, KvdProcess.Patient);
+        var node = new KvdProcess(name, _directory, KvdProcess.LongElectionTimeout);
         _nodes.Add(node);
         node.Start();
         return node;

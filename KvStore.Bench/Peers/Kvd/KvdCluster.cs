@@ -109,7 +109,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     /// <summary>A new client whose writes are manual changes, like those of `kvctl put`.</summary>
     public Task<KvClient> ConnectManualAsync(CancellationToken cancellation) =>
-        KvClient.ConnectAsync(ClientOptions with { Origin = WriteOrigin.Manual() }, cancellation);
+        KvClient.ConnectAsync(ClientOptions with { WriteOrigin = WriteOrigin.Manual() }, cancellation);
 
     /// <summary>The authority that has issued the certificates of the nodes' listeners.</summary>
     public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>

@@ -50,6 +50,6 @@ public sealed record Principal(Identity Identity, string Origin, AccessToken? To
     /// <summary>Returns the author of a change that the caller calls manual. A message that is too long is left out.</summary>
     internal Author ManualAuthor(string message = "") => (Author ?? Author.Unknown) with
     {
-        Origin = WriteOrigin.Manual(Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : ""),
+        WriteOrigin = WriteOrigin.Manual(Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : ""),
     };
 }

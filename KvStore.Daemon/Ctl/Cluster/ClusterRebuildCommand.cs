@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;
 
-/// <summary>`cluster rebuild`: rebuilds the replicas of all members that are down on the others. No member is removed.</summary>
+/// <summary>`cluster rebuild`: other nodes take the replicas of all members that are down. No member is removed.</summary>
 internal sealed class ClusterRebuildCommand : ChangeCommand
 {
     public ClusterRebuildCommand()

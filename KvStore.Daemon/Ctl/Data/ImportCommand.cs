@@ -111,7 +111,7 @@ internal sealed class ImportCommand : CtlCommand
         await Confirmation.WarnAsync(context, doubt, asks: true);
         if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
             context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
-        if (replaces && !context.Settings.Origin.IsManual && context.Streams.ErrorIsTerminal)
+        if (replaces && !context.Settings.WriteOrigin.IsManual && context.Streams.ErrorIsTerminal)
         {
             context.Say($"kvctl: the history of manual changes does not record a pipe, or a file above {MaxManualBytes >> 10} KiB. "
                 + "Without a history of the prefix, only a backup can undo this import");

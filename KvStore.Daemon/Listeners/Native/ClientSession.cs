@@ -65,8 +65,8 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         Close,
     }
 
-    /// <inheritdoc cref="Hello.Origin"/>
-    public WriteOrigin Origin { get; init; }
+    /// <inheritdoc cref="Hello.WriteOrigin"/>
+    public WriteOrigin WriteOrigin { get; init; }
 
     public Login Login { get; }
 
@@ -263,7 +263,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Id = frame.RequestId,
             DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
             Principal = principal,
-            Author = Origin.IsManual ? principal.ManualAuthor(Origin.Message) : null,
+            Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin.Message) : null,
             Client = _address,
             Trace = frame.Trace,
         };

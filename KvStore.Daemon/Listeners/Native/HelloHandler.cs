@@ -108,7 +108,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         var compress = (hello.Features & Features.AcceptsLz4) != 0;
         using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion)
         {
-            Origin = hello.Origin,
+            WriteOrigin = hello.WriteOrigin,
         };
         var hasSlot = identity is not (Identity.Joining or Identity.Probe) && limits.TryTakeSlot(session.Host);
         try

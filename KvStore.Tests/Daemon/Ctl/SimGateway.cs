@@ -28,7 +28,7 @@ internal sealed class SimGateway : IAsyncDisposable
         Author? author = null;
         _node.On(FrameType.Hello, body => Locked(() =>
         {
-            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { Origin = Hello.Decode(body).Origin };
+            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { WriteOrigin = Hello.Decode(body).WriteOrigin };
             return ScriptedReply.Of(FrameType.HelloAck, new HelloAck
             {
                 Node = 1,

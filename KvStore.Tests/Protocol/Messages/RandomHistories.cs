@@ -34,7 +34,7 @@ internal static class RandomHistories
         Kind = (RecordedChangeKind)random.Next(4),
         TimeMs = random.NextInt64(),
         Revision = new WireRevision(1, (ulong)random.Next(), 3, 4),
-        By = Author(random) with { Origin = random.Next(2) == 0 ? WriteOrigin.Manual("note") : WriteOrigin.Program },
+        By = Author(random) with { WriteOrigin = random.Next(2) == 0 ? WriteOrigin.Manual("note") : WriteOrigin.Program },
         Found = true,
         Value = random.Next(2) == 0 ? "value"u8.ToArray() : default(ReadOnlyMemory<byte>?),
         ValueBytes = 5,

@@ -217,7 +217,7 @@ internal static class RandomMessages
 
     private static Hello RandomHello(Random r) => new()
     {
-        Origin = WriteOrigin.Manual("note"),
+        WriteOrigin = WriteOrigin.Manual("note"),
         MinVersion = (byte)r.Next(ProtocolVersion.Max + 1),
         MaxVersion = (byte)r.Next(ProtocolVersion.Min, 256),
         Role = (ConnectionRole)r.Next(1, 3),

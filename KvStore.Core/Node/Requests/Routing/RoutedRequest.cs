@@ -140,7 +140,7 @@ internal abstract class RoutedRequest
     protected Author? Author => !NeedsAuthor ? null : Coordinator.ThisNode.Topology.Level.Number switch
     {
         < FeatureLevel.Retention => null,
-        < FeatureLevel.ManualChanges when _author is { IsManual: true } => _author with { Origin = WriteOrigin.Program },
+        < FeatureLevel.ManualChanges when _author is { IsManual: true } => _author with { WriteOrigin = WriteOrigin.Program },
         _ => _author,
     };
 

@@ -188,8 +188,8 @@ internal sealed class GlobalOptions
 
         public required bool NoColor { get; init; }
 
-        /// <inheritdoc cref="Hello.Origin"/>
-        public WriteOrigin Origin { get; init; }
+        /// <inheritdoc cref="Hello.WriteOrigin"/>
+        public WriteOrigin WriteOrigin { get; init; }
 
         /// <summary>The command after `--`, whose program exists. Null if none was given.</summary>
         public ChildCommand? Child { get; init; }

@@ -20,7 +20,7 @@ internal sealed class HistoryCost(HistoryPolicies? policies)
     {
         try
         {
-            var reader = await client.HistoryReaderAsync(context.Interrupted, context.Settings.Origin.IsManual);
+            var reader = await client.HistoryReaderAsync(context.Interrupted, context.Settings.WriteOrigin.IsManual);
             var reply = await reader.PoliciesAsync(prefix.AsMemory(..Math.Min(prefix.Length, Limits.KeyBytes)));
             return new HistoryCost(reply.Policies) { Reply = reply };
         }

@@ -58,7 +58,8 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         var body = new ByteBuffer();
         WriteRequest.Encode(body, mode, operations);
-        return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: new(AuthorKind.Token, "person", "host") { Origin = WriteOrigin.Manual() });
+        var author = new Author(AuthorKind.Token, "person", "host") { WriteOrigin = WriteOrigin.Manual() };
+        return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: author);
     }
 
     public void Wait(long ms) => Cluster.World.RunFor(ms * 1_000_000);
