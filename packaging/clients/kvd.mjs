@@ -592,6 +592,7 @@ class Nodes {
     const onLate = undo && (/** @param {Response} response */ response => undo(check(response)));
     let isUnknown = false;
     let untried = this.#endpoints.length;
+    let untrusted = "";
     for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
       const [node, now] = [this.#node, performance.now()];
       const waitLeftMs = Math.max(0, waitUntil - now);
@@ -609,6 +610,9 @@ class Nodes {
         if (!(error instanceof KvdError)) throw error;
         isUnknown ||= error.outcome === "unknown";
         untried--;
+        // A later attempt that reaches no node must not hide the advice on the certificate.
+        if (error.message.endsWith(UNTRUSTED)) untrusted = error.message;
+        else if (untrusted && error.code === "unreachable") error.message += `; ${untrusted}`;
         // A firewall may have dropped the others too. After a proxy's page, kvd's answer may still follow.
         if (["connection_lost", "http_error"].includes(error.code)) endpoint.closeIdle();
         if (!isRefusal(error)) this.#node = (node + 1) % this.#endpoints.length;

@@ -988,6 +988,7 @@ class _Nodes:
         pause = 0.02
         is_unknown = False
         untried = len(self._urls)
+        untrusted: KvdError | None = None
         while True:
             node, now = self._node, time.monotonic()
             wait = None if wait_until is None else max(0, wait_until - now)
@@ -998,6 +999,11 @@ class _Nodes:
             except KvdError as error:
                 is_unknown = is_unknown or error.outcome == "unknown"
                 untried -= 1
+                # A later attempt that reaches no node must not hide the advice on the certificate.
+                if str(error).endswith(_UNTRUSTED):
+                    untrusted = error
+                elif untrusted and error.code == "unreachable":
+                    error.args = (error.code, f"{error.args[1]}; {untrusted.args[1]}")
                 if error.status in _TRANSIENT or error.code == "http_error":
                     self._node = (node + 1) % len(self._urls)
                 may_pass = error.status in _TRANSIENT or (error.code == "http_error" and untried > 0)

@@ -36,7 +36,7 @@ internal sealed class ClientFaultTests
 
     [Test]
     public void Python_copes_with(
-        [Values("slow_lookups", "slow_connections", "blocked_loop", "fork", "suspend", "cancellation")] string fault) =>
+        [Values("slow_lookups", "untrusted_certificate", "slow_connections", "blocked_loop", "fork", "suspend", "cancellation")] string fault) =>
         Run(Python, "faults.py", fault);
 
     [Test]
@@ -47,7 +47,8 @@ internal sealed class ClientFaultTests
     }
 
     [Test]
-    public void Node_copes_with([Values("slowLookups", "firewall", "blockedLoop", "suspend", "cancellation")] string fault) =>
+    public void Node_copes_with(
+        [Values("slowLookups", "untrustedCertificate", "firewall", "blockedLoop", "suspend", "cancellation")] string fault) =>
         Run("node", "faults.mjs", fault);
 
     private void Run(string language, string file, string scenario) => new ProcessRunner("env",

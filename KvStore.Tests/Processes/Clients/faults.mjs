@@ -67,6 +67,13 @@ async function slowLookups() {
   await read;
 }
 
+/** Only the first attempt gets a connection. */
+async function untrustedCertificate() {
+  const relay = await startRelay(() => void relay.server.close());
+  const client = new Client([relay.url.replace("http", "https")], { timeoutMs: 6000 });
+  await assert.rejects(client.put(key, "v"), { outcome: "not_applied", message: /NODE_EXTRA_CA_CERTS/ });
+}
+
 async function firewall() {
   let dropped = [];
   const relay = await startRelay((_, socket) => dropped.includes(socket) && new Promise(() => {}));
@@ -151,5 +158,5 @@ async function cancellation() {
   }
 }
 
-await { slowLookups, firewall, blockedLoop, suspend, cancellation }[scenario]();
+await { slowLookups, untrustedCertificate, firewall, blockedLoop, suspend, cancellation }[scenario]();
 process.exit();

@@ -83,6 +83,19 @@ def resolve(hosts: list[str], delay: Callable[[int], object] = int) -> None:
     mock.patch("socket.getaddrinfo", look_up).start()
 
 
+def untrusted_certificate() -> None:
+    """Only the first attempt gets an answer."""
+    relay = Relay()
+    hellos = itertools.count()
+    relay.on_request = lambda data: data.startswith(b"\x16") and next(hellos) > 0 and threading.Event().wait()
+    try:
+        Client([f"https://127.0.0.1:{relay.port}"], timeout=6).put(key, "v")
+    except KvdError as error:
+        assert "ca_file" in str(error) and error.outcome == "not_applied", error
+    else:
+        raise AssertionError("the client has trusted the node")
+
+
 def slow_lookups() -> None:
     """The holder's lookups become slow when its node stops. The others take longer than a whole request may."""
     first, second = Relay(), Relay()
