@@ -52,16 +52,25 @@ internal static class Eventually
     private sealed class Pacing(TimeSpan deadline, string what)
     {
         private const int MaxPauseMs = 200;
+        private const int MaxPauseAfterCostlyAttemptMs = 1_000;
 
         private readonly Stopwatch _waited = Stopwatch.StartNew();
+        private long _attemptBeganMs;
 
         public TimeSpan NextPause(object? result)
         {
             TestProcesses.RequireNoCrash();
-            if (_waited.Elapsed <= deadline)
-                return TimeSpan.FromMilliseconds(Math.Clamp(_waited.ElapsedMilliseconds / 8, 1, MaxPauseMs));
-            var last = result is bool ? "" : $"\nthe last result: {result}";
-            throw new TimeoutException($"not within {deadline.TotalSeconds} s: {what}{last}");
+            if (_waited.Elapsed > deadline)
+            {
+                var last = result is bool ? "" : $"\nthe last result: {result}";
+                throw new TimeoutException($"not within {deadline.TotalSeconds} s: {what}{last}");
+            }
+
+            var nowMs = _waited.ElapsedMilliseconds;
+            var maxMs = Math.Clamp(10 * (nowMs - _attemptBeganMs), MaxPauseMs, MaxPauseAfterCostlyAttemptMs);
+            var pauseMs = Math.Clamp(nowMs / 8, 1, maxMs);
+            _attemptBeganMs = nowMs + pauseMs;
+            return TimeSpan.FromMilliseconds(pauseMs);
         }
     }
 }

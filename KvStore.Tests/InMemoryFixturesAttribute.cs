@@ -17,8 +17,6 @@ namespace KvStore.Tests;
 [AttributeUsage(AttributeTargets.Assembly)]
 internal sealed class InMemoryFixturesAttribute : NUnitAttribute, IApplyToTest
 {
-    public const string Category = "InMemory";
-
     public static readonly string[] Folders = ["Node", "Raft", "Ring", "Simulation", "Storage"];
 
     public void ApplyToTest(Test test)
@@ -29,7 +27,7 @@ internal sealed class InMemoryFixturesAttribute : NUnitAttribute, IApplyToTest
         }
         else if (IsInFolders(test) && !test.Properties.ContainsKey(PropertyNames.ParallelScope))
         {
-            test.Properties.Add(PropertyNames.Category, Category);
+            test.Properties.Add(PropertyNames.Category, "InMemory");
             test.Properties.Set(PropertyNames.ParallelScope, ParallelScope.Self);
         }
     }

@@ -82,11 +82,10 @@ build_for_tests() {
 
 # Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
-  local name=short tier='TestCategory!=Slow' workers=4 filter='' arguments=()
+  local name=short tier='TestCategory!=Slow' filter='' arguments=()
   while [[ $# != 0 ]]; do
     case $1 in
-      # Several slow fixtures wait for minutes, and use hardly any CPU meanwhile.
-      --slow) name=slow tier='TestCategory=Slow' workers=5 ;;
+      --slow) name=slow tier='TestCategory=Slow' ;;
       --filter=*) filter=${1#*=} ;;
       --filter)
         if [[ $# == 1 ]]; then usage >&2; exit 2; fi
@@ -116,7 +115,7 @@ run_tests() {
   phase "compiling to native code" build_for_tests
   # At normal priority, they would disturb the real-time tests.
   can_lower_priority || wait "$in_memory" || status=$?
-  run_group "$results" real-time "$workers" "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  run_group "$results" real-time 4 "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
   if can_lower_priority; then
     # On a busy machine, idle priority would starve them. .NET gives it to each new thread again, so this repeats.
     while [[ -n $(jobs -rp) ]]; do

@@ -18,16 +18,12 @@ internal sealed class TimeLimitAttribute(int seconds) : PropertyAttribute(Proper
         "KVD_FUZZ_LIVE_SECONDS", "KVD_STRESS_MS", "KVD_RESTARTS",
     ];
 
-    public static TimeSpan Of(ITest test)
+    public static int SecondsOf(ITest test)
     {
-        if (ValuesOf(test, Property).FirstOrDefault() is int own) return TimeSpan.FromSeconds(own);
+        if (ValuesOf(test, Property).FirstOrDefault() is int own) return own;
         if (Debugger.IsAttached || s_longRuns.Any(name => Environment.GetEnvironmentVariable(name) is not null))
-            return Timeout.InfiniteTimeSpan;
-        var categories = ValuesOf(test, PropertyNames.Category).ToList();
-
-        // At idle priority, a test may get hardly any CPU time until the real-time tests have ended.
-        if (categories.Contains(InMemoryFixturesAttribute.Category)) return TimeSpan.FromMinutes(45);
-        return TimeSpan.FromMinutes(categories.Contains(SlowAttribute.Category) ? 15 : 5);
+            return int.MaxValue;
+        return ValuesOf(test, PropertyNames.Category).Contains(SlowAttribute.Category) ? 15 * 60 : 5 * 60;
     }
 
     private static IEnumerable<object> ValuesOf(ITest? test, string property)

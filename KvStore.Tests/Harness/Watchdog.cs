@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using NUnit.Framework.Interfaces;
 
 namespace KvStore.Tests.Harness;
@@ -8,20 +9,25 @@ namespace KvStore.Tests.Harness;
 /// </summary>
 internal sealed class Watchdog : IDisposable
 {
-    private static readonly TimeSpan s_maxGrace = TimeSpan.FromMinutes(3);
+    private const int TickMs = 1_000;
+    private const int MaxGraceSeconds = 180;
+    private const int SchedIdle = 5;
 
     private readonly Thread _thread = Thread.CurrentThread;
     private readonly Lock _gate = new();
     private readonly ITest _test;
-    private readonly TimeSpan _limit;
+    private readonly int _limitSeconds;
     private readonly Timer _timer;
+    private int _secondsLeft;
     private bool _hasEnded;
 
     public Watchdog(ITest test)
     {
         _test = test;
-        _limit = TimeLimitAttribute.Of(test);
-        _timer = new Timer(_ => Expire(), null, _limit, Timeout.InfiniteTimeSpan);
+        _limitSeconds = TimeLimitAttribute.SecondsOf(test);
+        _secondsLeft = _limitSeconds;
+        _timer = new Timer(_ => Tick());
+        _timer.Change(TickMs, Timeout.Infinite);
     }
 
     /// <summary>Null unless the test has exceeded its limit.</summary>
@@ -44,24 +50,35 @@ internal sealed class Watchdog : IDisposable
         }
     }
 
-    private void Expire()
+    private void Tick()
     {
         lock (_gate)
         {
             if (_hasEnded) return;
-            if (Failure is not null) EndRun();
-            Failure = $"The test has exceeded its time limit of {_limit.TotalSeconds} s.\n{Evidence.Save(_test)}";
-            TestProcesses.Kill(_test);
-            _thread.Interrupt();
-            _timer.Change(_limit < s_maxGrace ? _limit : s_maxGrace, Timeout.InfiniteTimeSpan);
+
+            // At idle priority, a test may get no CPU time. tiers.sh raises the priority when the other tests have ended.
+            if (sched_getscheduler(Environment.ProcessId) != SchedIdle && --_secondsLeft == 0) Expire();
+            _timer.Change(TickMs, Timeout.Infinite);
         }
+    }
+
+    private void Expire()
+    {
+        if (Failure is not null) EndRun();
+        Failure = $"The test has exceeded its time limit of {_limitSeconds} s.\n{Evidence.Save(_test)}";
+        TestProcesses.Kill(_test);
+        _thread.Interrupt();
+        _secondsLeft = Math.Min(_limitSeconds, MaxGraceSeconds);
     }
 
     /// <summary>Prints the failure as the runner would. NUnit captures <see cref="Console.Error"/>.</summary>
     private void EndRun()
     {
         using (var error = new StreamWriter(Console.OpenStandardError()))
-            error.WriteLine($"failed {_test.Name} ({_limit.TotalSeconds}s)\n{Failure}It cannot be interrupted, so the run ends.");
+            error.WriteLine($"failed {_test.Name} ({_limitSeconds}s)\n{Failure}It cannot be interrupted, so the run ends.");
         Environment.Exit(1);
     }
+
+    [DllImport("libc")]
+    private static extern int sched_getscheduler(int pid);
 }

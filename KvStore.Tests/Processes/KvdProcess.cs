@@ -167,9 +167,9 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
 
     public void Signal(int number)
     {
-        if (_process is not { HasExited: false }) return;
-        _ = kill(_process.Id, number);
-        if (number == 9) _process.WaitForExit();
+        if (_process is not { HasExited: false } process) return;
+        _ = kill(process.Id, number);
+        if (number == 9) process.WaitForExit();
     }
 
     /// <summary>Sends SIGTERM, and returns the exit code.</summary>

@@ -10,7 +10,7 @@ namespace KvStore.Tests.Releases;
 /// Today's clients run a release's programs for leases, asyncio and TypeScript. ClientLanguageTests runs the scenarios
 /// that all releases have.
 /// </summary>
-[Parallelizable]
+[NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 [Slow]
 internal sealed class ReleasedProgramTests
 {

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Processes.Clients;
 
 /// <summary>The clients for Python and Node on a healthy cluster, with faults in their process or on their way.</summary>
 [Slow]
-[Parallelizable]
+[NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 internal sealed class ClientFaultTests
 {
     /// <summary>Only Debian's Python has Debian's modules.</summary>

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Processes.Clients;
 
 /// <summary>The clients for Python and Node on real nodes, and the same orders from C#.</summary>
 [Slow]
-[Parallelizable]
+[NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 internal sealed class ClientLanguageTests
 {
     private const string WalRecords = "kvd_wal_batch_records_sum";

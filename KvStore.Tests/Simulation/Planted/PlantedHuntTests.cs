@@ -1,3 +1,4 @@
+using KvStore.Tests.Harness;
 using NUnit.Framework;
 using Shouldly;
 
@@ -9,6 +10,7 @@ namespace KvStore.Tests.Simulation.Planted;
 /// </summary>
 [TestFixture]
 [Slow]
+[TimeLimit(40 * 60)]
 internal sealed class PlantedHuntTests
 {
     private const int Seeds = 60;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -21,6 +22,7 @@ internal sealed class SimulationTests
 
     [Test]
     [Slow]
+    [TimeLimit(40 * 60)]
     public void Keeps_every_guarantee()
     {
         var tally = TallyOfCleanRuns((ulong)Setting("KVD_SIM_FIRST", 1), (int)Setting("KVD_SIM_SEEDS", DefaultSeeds));
