@@ -24,8 +24,6 @@ internal sealed class PlantedBuild : IDisposable
             foreach (var file in s_assemblies.SelectMany(name => (string[])[$"{name}.dll", $"{name}.pdb"]))
                 File.Copy(Path.Combine(product, file), Path.Combine(tests, file), overwrite: true);
             Program = Path.Combine(tests, "KvStore.Tests.dll");
-            Settings = Path.Combine(tests, "stop.runsettings");
-            File.WriteAllText(Settings, "<RunSettings><NUnit><StopOnError>true</StopOnError></NUnit></RunSettings>");
         }
         catch
         {
@@ -36,9 +34,6 @@ internal sealed class PlantedBuild : IDisposable
 
     /// <summary>What `dotnet` runs, with <see cref="PlantedSources.Variable"/> naming the bug that is to be on.</summary>
     public string Program { get; }
-
-    /// <summary>The settings that make the test runner stop at its first failure.</summary>
-    public string Settings { get; }
 
     public void Dispose() => _sources.Dispose();
 }

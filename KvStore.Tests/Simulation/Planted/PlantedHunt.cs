@@ -78,7 +78,7 @@ internal static partial class PlantedHunt
     /// <summary>Runs the tests that tell the bug's story, of which one must fail.</summary>
     private static Catch Tell(PlantedBuild build, string bug, string story)
     {
-        var start = Start(build, bug, "--no-ansi", "--progress", "off", "--settings", build.Settings, "--filter", $"FullyQualifiedName~{story}");
+        var start = Start(build, bug, "--no-ansi", "--progress", "off", "--filter", $"FullyQualifiedName~{story}");
         start.Variables["KVD_RAFT_SEEDS"] = $"{GroupsPerStory}";
         var watch = Stopwatch.StartNew();
         var text = start.Run().Out;
