@@ -116,7 +116,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         var number = int.TryParse(Name.AsSpan(1), out var inName) ? inName : 1;
         start.Environment[HostSize.Variable] = $"{HostSize.Of(number).Processors}";
 
-        // A node fills its first segments with zeros. At the default size, that is most of the cost of a start.
+        // A node fills its first segments with zeros. Small segments make that cheap.
         start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
         foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
