@@ -20,6 +20,7 @@ internal static class ClusterCommand
             new HistoryPart(common),
             new KeyHistoryPart(common),
             new ManualHistoryPart(common),
+            new UndoPart(common),
         ];
         var command = new Command("cluster", "measure whole clusters");
         common.AddTo(command, ["kvd"]);

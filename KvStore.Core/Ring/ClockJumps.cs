@@ -63,6 +63,24 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
         return (earliestMs, latestMs);
     }
 
+    /// <summary>Returns a time by which each entry with a log time had certainly been made.</summary>
+    /// <remarks>While the clock is behind the log, the log time does not advance. So an entry may be later than it says.</remarks>
+    public long LatestOfLogTime(long logMs, long nowMs)
+    {
+        var latestMs = Math.Max(logMs, RangeOf(logMs, nowMs).LatestMs);
+        var period = new Period(EndMs: nowMs, LagMs: 0, IsLagKnown: true);
+        for (var next = _confirmed.Length - 1; next >= 0; next--)
+        {
+            if (period.LagMs > ClockJump.ToleranceMs && logMs >= _confirmed[next].ToMs - MarginMs)
+                latestMs = Math.Max(latestMs, Math.Min(logMs, period.EndMs) + period.LagMs);
+            period = period.Before(_confirmed[next]);
+        }
+
+        foreach (var jump in _inDowntimes)
+            latestMs = Math.Max(latestMs, Math.Min(logMs + jump.ToMs - jump.FromMs, jump.ToMs + LagOf(_confirmed)));
+        return latestMs;
+    }
+
     private static long LagOf(ClockJump[] jumps) => jumps.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));
 
     private (long EarliestMs, long LatestMs) RangeInPeriods(long shownMs, long nowMs)

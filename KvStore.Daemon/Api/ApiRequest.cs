@@ -41,7 +41,7 @@ internal sealed class ApiRequest : IDisposable
         Principal = principal ?? new Principal(Identity.Probe, Connection.Origin);
         Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout, exchange.Trace)
         {
-            IsManual = exchange.Header("Kvd-Manual") == "true",
+            Origin = OriginOf(exchange),
         };
     }
 
@@ -199,6 +199,18 @@ internal sealed class ApiRequest : IDisposable
     }
 
     public void Dispose() => _body.Dispose();
+
+    private static WriteOrigin OriginOf(HttpExchange exchange)
+    {
+        if (exchange.Header("Kvd-Change")?.Split(' ', 2) is not { } parts)
+            return exchange.Header("Kvd-Manual") == "true" ? WriteOrigin.Manual() : WriteOrigin.Program;
+        var (stamp, message) = (ChangeStamp.Parse(parts[0]), parts.ElementAtOrDefault(1) ?? "");
+        if (stamp is not null && Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes)
+            return WriteOrigin.Manual(message) with { Stamp = stamp };
+        throw ApiErrors.Invalid(
+            $"Kvd-Change must be ID:KEYS, and may go on with a space and a message of up to {Author.MaxMessageBytes} bytes",
+            $"ID is {ChangeStamp.ExpectedId}, and KEYS the number of keys of all its requests, from 1 to {ChangeStamp.MaxKeys}");
+    }
 
     /// <summary>Makes room for a body of so many bytes, and returns the size of that room.</summary>
     private long Reserve(long bytes, long reserved)

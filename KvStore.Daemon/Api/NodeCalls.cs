@@ -18,18 +18,17 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     /// <exception cref="KvException">The node has no cluster.</exception>
     public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
 
-    public KeyHistoryReader Histories => new(Topology.Level, Topology.PartitionCount, request =>
-        Send(new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode))
+    public KeyHistoryReader Histories => new(Topology.Level, Topology.PartitionCount, request => HistoryAsync(request))
     {
-        IncludesManual = IsManual,
+        IncludesManual = Origin.IsManual,
     };
 
     /// <summary>Whether the writes are manual changes, and the reads of histories include those.</summary>
-    public bool IsManual { get; init; }
+    public WriteOrigin Origin { get; init; }
 
     bool IPollTransport.IsClosed => false;
 
-    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace) { IsManual = IsManual };
+    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace) { Origin = Origin };
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
 
@@ -54,6 +53,10 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
     public Task<ScanPage> ScanAsync(ScanRequest scan) => Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode);
 
+    /// <param name="isKept">Whether the page takes memory until the request ends.</param>
+    public Task<KeyHistoryReply> HistoryAsync(KeyHistoryRequest request, bool isKept = true) => Send(
+        new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode, isKept: isKept);
+
     public Task<LeasesReply> LeasesAsync(LeasesRequest request) =>
         Send(new OtherRequest(FrameType.Leases, request.Encode), FrameType.LeasesReply, LeasesReply.Decode);
 
@@ -68,7 +71,11 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         foreach (var operation in operations) Require.Operation(operation);
         if (id.IsNone && mode == WriteMode.Strong) id = node.NextId(timeout);
         var size = operations.Sum(operation => operation.Key.Length + operation.Value.Length);
-        return Send(new BatchWrite(operations, mode, perPartition, id, size), FrameType.WriteReply, WriteReply.Decode);
+
+        // A manual request without a stamp is a command of its own.
+        var author = !Origin.IsManual ? null
+            : principal.ManualAuthor(Origin with { Stamp = Origin.Stamp ?? ChangeStamp.For(ChangeStamp.KeysOf(operations).Length) });
+        return Send(new BatchWrite(operations, mode, perPartition, id, size), FrameType.WriteReply, WriteReply.Decode, author: author);
     }
 
     /// <summary>The first update comes when the watch has begun.</summary>
@@ -88,17 +95,18 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         return result.Error == KvError.None ? result : throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
     }
 
-    private Task<T> Send<TBody, T>(TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0)
+    private Task<T> Send<TBody, T>(
+        TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0, Author? author = null, bool isKept = true)
         where TBody : struct, IRequestBody
     {
-        var call = new Request<T>(this, connection, due, decode);
+        var call = new Request<T>(this, connection, due, decode, isKept);
         var context = new RequestContext
         {
             Sink = call,
             Id = 1,
             DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
             Principal = principal,
-            Author = IsManual ? principal.ManualAuthor() : null,
+            Author = author,
             Client = connection.Address,
             Trace = trace,
         };
@@ -110,7 +118,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     private void NoteError(KvError error) => node.Host.Activity.OnError(principal.Author, error);
 
     /// <param name="due">The type of the answer.</param>
-    private sealed class Request<T>(NodeCalls calls, ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode)
+    private sealed class Request<T>(NodeCalls calls, ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode, bool isKept)
         : LocalRequest<T>(connection.Reservation, connection.Loop)
     {
         /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
@@ -122,7 +130,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
         /// <summary>The answer to a write must not become a refusal, and that to a poll is dropped at once. Sizes have their own memory.</summary>
         protected override bool NeedsMemory(in Answer answer) =>
-            answer.Type is not (FrameType.WriteReply or FrameType.ChangesReply or FrameType.SizesReply);
+            isKept && answer.Type is not (FrameType.WriteReply or FrameType.ChangesReply or FrameType.SizesReply);
 
         protected override bool TryRead(in Answer answer, [MaybeNullWhen(false)] out T result) =>
             answer.TryRead(due, decode, out result);

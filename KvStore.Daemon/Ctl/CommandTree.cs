@@ -38,7 +38,7 @@ internal sealed class CommandTree
         Add(
             HelpHeading.Data, new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(),
             new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(),
-            new SyncCommand(), new EditCommand(), History(), new RollbackCommand(), Conflicts());
+            new SyncCommand(), new EditCommand(), History(), new UndoCommand(), new RollbackCommand(), Conflicts());
         Add(
             HelpHeading.Services, new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(),
             new RunOnceCommand());
@@ -56,7 +56,7 @@ internal sealed class CommandTree
     /// <summary>The commands that kvctl lists without arguments.</summary>
     public static string[] Everyday =>
     [
-        "put", "get", "delete", "scan", "export", "import", "history show", "rollback", "exec", "watch", "lock", "cluster init", "cluster join",
+        "put", "get", "delete", "scan", "export", "import", "history show", "undo", "exec", "watch", "lock", "cluster init", "cluster join",
         "cluster status", "snapshot save", "snapshot restore", "token create", "top", "du", "doctor",
     ];
 

@@ -54,6 +54,19 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>Returns a context for the node at a local socket, whatever endpoints and credentials the user has named.</summary>
     public CtlContext At(string socket) => new(streams, settings with { Endpoints = [socket], Credentials = null }, endsUnread, interrupted);
 
+    /// <summary>Returns a context whose new connections give their writes another origin.</summary>
+    public CtlContext WritingAs(WriteOrigin origin) =>
+        new(streams, settings with { WriteOrigin = origin }, endsUnread, interrupted);
+
+    /// <summary>Returns a context whose new connections mark their manual writes as one command with so many keys.</summary>
+    public CtlContext Stamped(int keys) =>
+        settings.WriteOrigin.IsManual ? WritingAs(settings.WriteOrigin with { Stamp = ChangeStamp.For(keys) }) : this;
+
+    /// <summary>Returns a context that reads answers from the terminal, for a command that reads its data from a pipe.</summary>
+    public CtlContext AtTerminal() => streams is { InIsTerminal: false, ErrorIsTerminal: true } && streams.OpenTerminal() is { } terminal
+        ? new(streams with { OpenInput = () => terminal, InIsTerminal = true }, settings, endsUnread, interrupted)
+        : this;
+
     /// <summary>Returns a context that another token interrupts.</summary>
     public CtlContext Until(CancellationToken cancellation) => new(streams, settings, endsUnread, cancellation);
 
@@ -79,6 +92,11 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         await client.DisposeAsync();
         throw new KvException(KvError.NotInitialized, "there is no cluster yet");
     }
+
+    /// <summary>Connects to the cluster of another client in the same way, but with this context's origin of writes.</summary>
+    /// <exception cref="KvException">No endpoint of that cluster answers.</exception>
+    public async Task<KvClient> ReconnectAsync(KvClient other) => await KvClient.ConnectAsync(
+        other.Options with { WriteOrigin = settings.WriteOrigin, ClusterId = other.KnownTopology?.ClusterId ?? 0 }, interrupted);
 
     /// <summary>
     /// Connects. A user who may open the local node's socket also gets credentials for the other nodes, and keeps them if the local node stops.

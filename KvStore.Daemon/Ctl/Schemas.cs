@@ -8,6 +8,7 @@ using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Ctl.Tool;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -60,6 +61,8 @@ internal static class Schemas
         (PlanDocument.Schema, PlanDocument.JsonSchema),
         (PolicyDocument.Schema, PolicyDocument.JsonSchema),
         (KeyChangeDocument.Schema, KeyChangeDocument.JsonSchema),
+        (CommandDocument.Schema, CommandDocument.JsonSchema),
+        (UndoPlanDocument.Schema, UndoPlanDocument.JsonSchema),
         (StatusDocument.Schema, StatusDocument.JsonSchema),
         (StopDocument.Schema, StopDocument.JsonSchema),
         (TopDocument.Schema, TopDocument.JsonSchema),

@@ -42,6 +42,7 @@ internal static class BatchOperations
         byte[]? key = null;
         JsonProperty? value = null;
         var (ttlMs, lease, returnsPrevious) = (0L, 0UL, false);
+        var expiresAtMs = 0L;
         (long? Min, long? Max) bounds = default;
         var conditions = new List<(string Field, WriteCondition Condition)>();
         foreach (var field in operation.EnumerateObject())
@@ -67,6 +68,10 @@ internal static class BatchOperations
                     if (!DurationText.TryParse(JsonFields.Text(field), out ttlMs) || ttlMs == 0)
                         throw new FormatException("\"ttl\" must be a duration such as \"30s\" or \"7d\"");
                     break;
+                case "expires_at":
+                    if (!MomentText.TryParse(JsonFields.Text(field), out expiresAtMs) || expiresAtMs <= 0)
+                        throw new FormatException("\"expires_at\" must be a time such as \"2031-12-24T18:00:00Z\"");
+                    break;
                 case "lease":
                     lease = LeaseIds.Parse(JsonFields.Text(field)) ?? throw new FormatException($"\"lease\" must be {LeaseIds.Expected}");
                     break;
@@ -77,14 +82,16 @@ internal static class BatchOperations
                     returnsPrevious = Flag(field);
                     break;
                 default:
-                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, lease, if_absent, if_present, if_version, print_old");
+                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, expires_at, lease, if_absent, if_present, if_version, print_old");
             }
         }
 
         if (conditions is [var first, var second, ..]) throw new FormatException($"\"{first.Field}\" and \"{second.Field}\" cannot be used together");
         if (lease != 0 && (kind != WriteKind.Put || ttlMs != 0)) throw new FormatException("only a put without \"ttl\" has a \"lease\"");
+        if (expiresAtMs != 0 && (kind != WriteKind.Put || ttlMs != 0 || lease != 0))
+            throw new FormatException("only a put without \"ttl\" and \"lease\" has \"expires_at\"");
         var parsed = Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition);
-        return parsed with { Lease = lease, ReturnsPrevious = returnsPrevious };
+        return parsed with { Lease = lease, ExpiresAtMs = (ulong)expiresAtMs, ReturnsPrevious = returnsPrevious };
     }
 
     private static WriteOperation Checked(

@@ -33,7 +33,8 @@ internal static class KeyChangeDocument
         .Add("time_in_doubt", Shape.Flag, row => row.Change.Doubt is not null,
             "whether the clocks have jumped, so that the time may be wrong")
         .Add("only_manual", Shape.Flag, row => row.History.IsManual, "whether the history lacks the changes of programs")
-        .Add("message", Shape.OptionalText, row => row.Change.By.Message ?? "", "the author's note, from 'sync --message'");
+        .Add("message", Shape.OptionalText, row => row.Change.By.Message ?? "", "the author's note, from 'sync --message'")
+        .Add("change_id", Shape.Text.OrNull(), row => row.Change.By.Stamp?.Id, "the id of its command, for 'kvctl undo'");
 
     public static string NameOf(RecordedChangeKind kind) => kind switch
     {
@@ -45,7 +46,7 @@ internal static class KeyChangeDocument
 
     public static string AuthorOf(KeyHistory history, RecordedChange change) =>
         change.Kind != RecordedChangeKind.Baseline ? change.Author
-        : history.IsManual ? "a program (not recorded)"
+        : history.IsManual || !ReferenceEquals(change, history.Changes[0]) ? "unknown (not recorded)"
         : "before the history began";
 
     /// <summary>Returns the changes after a time, newest first. Each comes with the one before it, if the history has that.</summary>

@@ -12,6 +12,8 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
     /// <inheritdoc cref="KeyHistoryRequest.IncludesManual"/>
     public bool IncludesManual { get; init; }
 
+    public int Partitions => partitions;
+
     public static KvException NotEnabled(ReadOnlySpan<byte> key) =>
         new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'") { Advice = EnableAdvice };
 
@@ -52,6 +54,9 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
         }
     }
 
-    private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) =>
-        ask(request with { IncludesManual = IncludesManual && level.Number >= FeatureLevel.ManualChanges });
+    private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) => ask(request with
+    {
+        IncludesManual = IncludesManual && level.Number >= FeatureLevel.ManualChanges,
+        IncludesInherited = IncludesManual && level.Number >= FeatureLevel.HistoryLineage,
+    });
 }

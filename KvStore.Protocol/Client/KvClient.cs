@@ -82,6 +82,8 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     /// <summary>Whether at least one connection is open.</summary>
     public bool HasOpenConnection => _channels.HasOpenConnection;
 
+    internal KvClientOptions Options => _options;
+
     internal string FirstEndpoint => _options.Endpoints[0];
 
     internal bool IsDisposed { get; private set; }

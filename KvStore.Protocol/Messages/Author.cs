@@ -46,6 +46,9 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
     /// <inheritdoc cref="WriteOrigin.Message"/>
     public string? Message => WriteOrigin.Message;
 
+    /// <inheritdoc cref="WriteOrigin.Stamp"/>
+    public ChangeStamp? Stamp => WriteOrigin.Stamp;
+
     /// <summary>The name of the token, or empty.</summary>
     public string TokenName => Kind == AuthorKind.Token ? Name : "";
 
@@ -59,13 +62,13 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         _ => "unknown",
     }));
 
-    /// <summary>u8 kind, string name, string host, and with <see cref="ManualFlag"/> string message.</summary>
+    /// <summary>u8 kind, string name, string host, and with <see cref="ManualFlag"/> string note.</summary>
     public void Encode(ref WireWriter writer)
     {
         writer.UInt8((byte)((byte)Kind | (IsManual ? ManualFlag : 0)));
         writer.String(Name.Length > MaxChars ? Name[..MaxChars] : Name);
         writer.String(Host.Length > MaxChars ? Host[..MaxChars] : Host);
-        if (WriteOrigin.IsManual) writer.String(WriteOrigin.Message);
+        if (WriteOrigin.IsManual) writer.String(WriteOrigin.Note);
     }
 
     public static Author Decode(ref WireReader reader)
@@ -73,7 +76,7 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
         var kind = reader.ReadUInt8();
         return new((AuthorKind)(kind & ~ManualFlag), reader.ReadString(), reader.ReadString())
         {
-            WriteOrigin = (kind & ManualFlag) == 0 ? WriteOrigin.Program : WriteOrigin.Manual(reader.ReadString()),
+            WriteOrigin = (kind & ManualFlag) == 0 ? WriteOrigin.Program : WriteOrigin.OfNote(reader.ReadString()),
         };
     }
 }

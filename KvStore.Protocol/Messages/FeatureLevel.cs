@@ -45,6 +45,12 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings other separators than / in a <see cref="SizesRequest"/>.</summary>
     internal const byte SizeSeparators = 4;
 
+    /// <summary>The level that brings the <see cref="PolicyLineage"/>, and tombstones as baselines.</summary>
+    internal const byte HistoryLineage = 5;
+
+    /// <summary>The level whose nodes accept a <see cref="ChangeStamp"/> behind the longest message.</summary>
+    internal const byte LongNotes = 5;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.
@@ -55,6 +61,7 @@ public sealed record FeatureLevel(byte Number, string Release)
         new(2, "0.2"),
         new(3, "0.3"),
         new(4, "0.4"),
+        new(5, "0.5"),
     ];
 
     public static FeatureLevel First => s_all[0];

@@ -32,6 +32,9 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
     /// <summary>Whether it records only manual changes. Such a policy has the empty prefix, and needs feature level 4.</summary>
     public bool IsManual { get; init; }
 
+    /// <summary>In a partition. It is null until the partition has logged its policies at feature level 5.</summary>
+    public PolicyLineage? Lineage { get; init; }
+
     public (ushort Keep, ulong ForMs, bool IsManual) Rules => (Keep, ForMs, IsManual);
 
     /// <summary>Whether a bootstrap has made it. No manual change precedes it, however late a partition logs it.</summary>
@@ -44,7 +47,20 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
 
     public bool HasPrefix(ReadOnlySpan<byte> prefix) => Prefix.Span.SequenceEqual(prefix);
 
-    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete, and u8 1 if it is manual.</summary>
+    /// <summary>As <see cref="CompleteMs"/>, for one key or prefix. A history that was disabled there counts, too.</summary>
+    public long CompleteMsOf(ReadOnlySpan<byte> name, bool isPrefix = false)
+    {
+        var completeMs = CompleteMs;
+        foreach (var (prefix, atMs) in Lineage?.Disabled ?? [])
+        {
+            var overlaps = name.StartsWith(prefix.Span) || (isPrefix && prefix.Span.StartsWith(name));
+            if (overlaps) completeMs = Math.Max(completeMs, atMs);
+        }
+
+        return completeMs;
+    }
+
+    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete, and optionally u8 1 = manual, lineage.</summary>
     public static void Encode(ref WireWriter writer, HistoryPolicy policy)
     {
         writer.Bytes16(policy.Prefix.Span);
@@ -52,7 +68,8 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
         writer.UInt64(policy.ForMs);
         writer.UInt64(policy.SinceIndex);
         writer.UInt64((ulong)policy.CompleteMs);
-        if (policy.IsManual) writer.Bool(true);
+        if (policy.IsManual || policy.Lineage is not null) writer.Bool(policy.IsManual);
+        policy.Lineage?.Encode(ref writer);
     }
 
     public static HistoryPolicy Decode(ref WireReader reader) =>
@@ -61,6 +78,7 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
             SinceIndex = reader.ReadUInt64(),
             CompleteMs = (long)reader.ReadUInt64(),
             IsManual = reader.Remaining > 0 && reader.ReadBool(),
+            Lineage = reader.Remaining > 0 ? PolicyLineage.Decode(ref reader) : null,
         };
 }
 
@@ -116,9 +134,10 @@ internal sealed record HistoryPolicies(HistoryPolicy[] All)
         };
     }
 
-    /// <summary>Whether both have the same prefixes and limits.</summary>
+    /// <summary>Whether both have the same prefixes, limits and format.</summary>
     public bool HasRulesOf(HistoryPolicies other) => All.Length == other.All.Length && All.Zip(other.All).All(pair =>
-        pair.First.HasPrefix(pair.Second.Prefix.Span) && pair.First.Rules == pair.Second.Rules);
+        pair.First.HasPrefix(pair.Second.Prefix.Span) && pair.First.Rules == pair.Second.Rules
+        && pair.First.Lineage is null == pair.Second.Lineage is null);
 
     public HistoryPolicies Without(ReadOnlyMemory<byte> prefix) =>
         this with { All = Array.FindAll(All, policy => !policy.HasPrefix(prefix.Span)) };

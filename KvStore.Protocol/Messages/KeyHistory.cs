@@ -86,6 +86,7 @@ public sealed record RecordedChange
     /// <summary>
     /// What is stored, then u64 log time, u64 time of the merge, and u64 earliest and latest time in a doubt.
     /// The message of a manual change moves from its author to the end, because release 0.3 cannot skip it.
+    /// Its stamp follows as a string of its own, which release 0.4 does not show.
     /// </summary>
     internal static void Encode(ref WireWriter writer, RecordedChange change)
     {
@@ -94,7 +95,8 @@ public sealed record RecordedChange
         writer.UInt64((ulong)change.MergedMs);
         writer.UInt64((ulong)(change.Doubt?.EarliestMs ?? 0));
         writer.UInt64((ulong)(change.Doubt?.LatestMs ?? 0));
-        change.By.WriteOrigin.Encode(ref writer);
+        (change.By.WriteOrigin with { Stamp = null }).Encode(ref writer);
+        if (change.By.Stamp is { } stamp) writer.String($"{stamp}");
     }
 
     /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
@@ -115,12 +117,15 @@ public sealed record RecordedChange
         var change = DecodeStored(ref reader, withValue: true);
         var (logMs, mergedMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
         var (earliestMs, latestMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+        var origin = WriteOrigin.Decode(ref reader);
+        if (origin.IsManual && reader.Remaining > 0)
+            origin = origin with { Stamp = ChangeStamp.Parse(reader.ReadString()) };
         return change with
         {
             LogMs = logMs,
             MergedMs = mergedMs,
             Doubt = latestMs == 0 ? null : (earliestMs, latestMs),
-            By = change.By with { WriteOrigin = WriteOrigin.Decode(ref reader) },
+            By = change.By with { WriteOrigin = origin },
         };
     }
 
@@ -168,23 +173,28 @@ public sealed record KeyHistory(ReadOnlyMemory<byte> Key, long CompleteSinceMs, 
     /// </summary>
     internal bool IsManual { get; init; }
 
+    /// <summary>Whether the first of the changes found no record. Releases before 0.5 do not tell.</summary>
+    internal bool BeginsWithCreation { get; init; }
+
     /// <summary>Returns the change whose record the key had at a time, or null if it had none.</summary>
     /// <param name="timeMs">Not before <see cref="CompleteSinceMs"/>.</param>
     internal RecordedChange? At(long timeMs) =>
         Changes.LastOrDefault(change => change.TimeMs <= timeMs) is { } last && last.IsLiveAt(timeMs) ? last : null;
 
-    /// <summary>bytes16 key, u64 complete since, list of changes, and u8 1 if it is manual.</summary>
+    /// <summary>bytes16 key, u64 complete since, list of changes, u8 1 = manual, u8 1 = begins with its creation.</summary>
     internal static void Encode(ref WireWriter writer, KeyHistory history)
     {
         writer.Bytes16(history.Key.Span);
         writer.UInt64((ulong)history.CompleteSinceMs);
         writer.List(history.Changes, RecordedChange.Encode);
-        if (history.IsManual) writer.Bool(true);
+        if (history.IsManual || history.BeginsWithCreation) writer.Bool(history.IsManual);
+        if (history.BeginsWithCreation) writer.Bool(true);
     }
 
     internal static KeyHistory Decode(ref WireReader reader) =>
         new(reader.ReadBytes16().ToArray(), (long)reader.ReadUInt64(), reader.ReadList(RecordedChange.Decode, HistoryPolicy.MaxKeep + 1))
         {
             IsManual = reader.Remaining > 0 && reader.ReadBool(),
+            BeginsWithCreation = reader.Remaining > 0 && reader.ReadBool(),
         };
 }

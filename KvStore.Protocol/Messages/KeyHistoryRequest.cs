@@ -21,17 +21,21 @@ internal enum HistoryScope : byte
 
 /// <summary>
 /// Asks the primary of a partition for a page of key histories.
-/// <code>u16 partition, u8 scope, u8 flags (1 without values, 2 with the manual policy), u64 since, bytes16 key or prefix, bytes16 cursor</code>
+/// <code>u16 partition, u8 scope, u8 flags, u64 since, bytes16 key or prefix, bytes16 cursor</code>
 /// </summary>
 internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte> Prefix)
 {
     private const byte OmitsValuesFlag = 1;
     private const byte ManualFlag = 2;
+    private const byte InheritedFlag = 4;
 
     public ushort Partition { get; init; }
 
     /// <summary>Whether the caller knows that a manual history has gaps. For others, that policy does not exist.</summary>
     public bool IncludesManual { get; init; }
+
+    /// <summary>Whether the caller knows that a policy inherits manual histories, which may end with a gap.</summary>
+    public bool IncludesInherited { get; init; }
 
     public bool OmitsValues { get; init; }
 
@@ -46,7 +50,8 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         var writer = new WireWriter(output);
         writer.UInt16(Partition);
         writer.UInt8((byte)Scope);
-        writer.UInt8((byte)((OmitsValues ? OmitsValuesFlag : 0) | (IncludesManual ? ManualFlag : 0)));
+        writer.UInt8((byte)((OmitsValues ? OmitsValuesFlag : 0) | (IncludesManual ? ManualFlag : 0)
+            | (IncludesInherited ? InheritedFlag : 0)));
         writer.UInt64((ulong)SinceMs);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Cursor.Span);
@@ -59,7 +64,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         var reader = new WireReader(body);
         var partition = reader.ReadUInt16();
         var scope = (HistoryScope)reader.ReadUInt8();
-        var flags = reader.ReadFlags(OmitsValuesFlag | ManualFlag);
+        var flags = reader.ReadFlags(OmitsValuesFlag | ManualFlag | InheritedFlag);
         var sinceMs = (long)reader.ReadUInt64();
         var prefix = reader.ReadBytes16().ToArray();
         var cursor = reader.ReadBytes16().ToArray();
@@ -71,6 +76,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
             Partition = partition,
             OmitsValues = (flags & OmitsValuesFlag) != 0,
             IncludesManual = (flags & ManualFlag) != 0,
+            IncludesInherited = (flags & InheritedFlag) != 0,
             SinceMs = sinceMs,
             Cursor = cursor,
         };

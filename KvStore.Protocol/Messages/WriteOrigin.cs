@@ -20,18 +20,29 @@ internal readonly record struct WriteOrigin
     /// <summary>The note of a manual change, such as a commit id. It may be empty. Null for a program.</summary>
     public string? Message { get; }
 
+    /// <summary>The command to which a manual write belongs. Null if it has no undo.</summary>
+    public ChangeStamp? Stamp { get; init; }
+
+    /// <summary>The message, and after a NUL the stamp. Release 0.4 stores both as its message.</summary>
+    public string Note => Stamp is { } stamp ? $"{Message}\0{stamp}" : Message ?? "";
+
+    public static WriteOrigin OfNote(string note) =>
+        note.LastIndexOf('\0') is >= 0 and var end && ChangeStamp.Parse(note[(end + 1)..]) is { } stamp
+            ? new WriteOrigin(note[..end]) { Stamp = stamp }
+            : new WriteOrigin(note);
+
     /// <summary>A person makes the write.</summary>
     public static WriteOrigin Manual(string message = "") => new(message);
 
     /// <summary>
-    /// Writes u8 1 = manual, and then the message. It belongs at the end of a frame or an element, where older releases
+    /// Writes u8 1 = manual, and then the note. It belongs at the end of a frame or an element, where older releases
     /// ignore it.
     /// </summary>
     public void Encode(ref WireWriter writer)
     {
         writer.Bool(IsManual);
-        if (IsManual) writer.String(Message);
+        if (IsManual) writer.String(Note);
     }
 
-    public static WriteOrigin Decode(ref WireReader reader) => reader.ReadBool() ? Manual(reader.ReadString()) : Program;
+    public static WriteOrigin Decode(ref WireReader reader) => reader.ReadBool() ? OfNote(reader.ReadString()) : Program;
 }

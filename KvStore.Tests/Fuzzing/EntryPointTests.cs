@@ -52,7 +52,7 @@ public sealed partial class EntryPointTests
         ["TextInput.Decode"] = "the runtime decodes the text, and replaces invalid bytes",
         ["GitIndex.ReadAsync"] = "splits the output of git at its NUL bytes",
         ["KeyHistoryReader"] = "passes a key on, and decodes nothing",
-        ["HistoryPoint"] = "passes a key on; a time goes through RestoreTime.Parse",
+        ["PointArgument"] = "passes a key on; a time goes through RestoreTime.Parse",
         ["TraceContext.Parse"] = "passes a header on to .NET's ActivityContext.TryParse",
         ["RestoreTime.Read"] = "reads by RestoreTime.Parse",
         ["KeyHistoryHead.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",

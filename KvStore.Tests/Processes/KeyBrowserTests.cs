@@ -307,8 +307,8 @@ public sealed class KeyBrowserTests
         await PutAsync("folder/c", "concurrent");
         await tab.ClickAsync("#confirm-rollback");
 
-        await tab.ShowsAsync("#folder-status", "Rolled back: 1 key.");
-        await tab.ShowsAsync("#folder-rows .what", "folder/c: it has changed meanwhile");
+        await tab.ShowsAsync("#folder-status", "Restored: 1 key.");
+        await tab.ShowsAsync("#folder-rows .what", "folder/c: it has changed meanwhile", "'folder/b' has changed since that command");
         var records = await _client.GetManyAsync([.. "abcd".Select(name => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes($"folder/{name}"))]);
         records.Select(record => record.ValueText).ShouldBe(["old a", "program", "concurrent", "program"]);
     }
@@ -328,8 +328,34 @@ public sealed class KeyBrowserTests
         await tab.MentionsAsync("#folder-status", "to add: 1, to replace: 0, to delete: 1");
         await tab.ClickAsync("#confirm-rollback");
 
-        await tab.ShowsAsync("#folder-status", "Rolled back: 2 keys.");
+        await tab.ShowsAsync("#folder-status", "Restored: 2 keys.");
         _cluster.OutputOf("scan", "pruned/", "--keys-only", "--quorum").ShouldBe("pruned/kept");
+    }
+
+    [Test]
+    public async Task A_reader_never_sees_half_of_an_undo_under_a_hash_tag([Values("Undo", "Roll back")] string button)
+    {
+        var prefix = $"{{shop}}/{button[0]}/";
+        for (var i = 0; i < 30; i++) await _client.PutAsync($"{prefix}K{i}", "good", new() { Ttl = TimeSpan.FromHours(1) });
+        await File.WriteAllLinesAsync(_cluster.PathOf("bad.env"), Enumerable.Range(0, 30).Select(i => $"K{i}=bad"));
+        _cluster.Done("sync", _cluster.PathOf("bad.env"), prefix);
+        await using var tab = await SignInAsync($"#keys?prefix={Uri.EscapeDataString(prefix)}");
+        await tab.ClickAsync("#recent");
+        await tab.ClickAsync("#folder-rows button", button);
+        await tab.MentionsAsync("#folder-rows .added", "good");
+        await tab.MentionsAsync("#folder-rows summary", "changed by operator");
+        await tab.FitsPhonesAsync();
+
+        var undo = Task.Run(async () =>
+        {
+            await tab.ClickAsync("#confirm-rollback");
+            await tab.ShowsAsync("#folder-status", "Restored: 30 keys.");
+        });
+        while (!undo.IsCompleted) (await _client.ScanRecordsAsync(prefix).CountAsync(record => record.ValueText == "good")).ShouldBeOneOf(0, 30);
+        await undo;
+        var records = await _client.ScanRecordsAsync(prefix).ToListAsync();
+        records.Count(record => record is { ValueText: "good", ExpiresAtMs: not null } && record.Revision == records[0].Revision).ShouldBe(30);
+        _cluster.OutputOf("undo", "--prefix", prefix).ShouldMatch("writer from .* put 30 keys");
     }
 
     [Test]
@@ -350,8 +376,11 @@ public sealed class KeyBrowserTests
         _cluster.Done("put", "masked/DB_PASSWORD", "second-secret");
         await using var tab = await SignInAsync("#keys?key=masked/DB_PASSWORD");
         await tab.ClickAsync("#recorded .undo");
+        await tab.MentionsAsync("#folder-status", "to replace: 1");
         (await tab.EvaluateAsync<string>("document.body.textContent")).ShouldNotContain("-secret");
-        await tab.ClickAsync("#confirm-restoration");
+        await tab.ClickAsync("#confirm-rollback");
+        await tab.ShowsAsync("#folder-status", "Restored: 1 key.");
+        await tab.ClickAsync("#close-changes");
 
         // The page's own write is a manual change, too.
         await tab.MentionsAsync("#recorded details:first-child .what", "Changed by writer");

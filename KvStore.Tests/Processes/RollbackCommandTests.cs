@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using KvStore.Daemon.Ctl.History;
-using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes.Api;
@@ -86,13 +85,15 @@ internal sealed class RollbackCommandTests
         [
             ["history", "show", "theirs/k"], ["history", "show", "--prefix", ""], ["history", "list"], ["get", "theirs/k", "--at", "1ms"],
             ["history", "enable", "mine/x"], ["history", "disable", "mine/"], ["history", "purge", "mine/k"], ["rollback", "theirs/k"],
+            ["undo"], ["undo", "0123456789ab", "--prefix", "theirs/"],
         ];
         foreach (var words in refused) Kvctl.Run(token, words).ExitCode.ShouldBe(7, string.Join(' ', words));
         Kvctl.Run(token, "history", "list", "mine/").Out.ShouldNotContain("theirs");
 
         using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[0]}", token.Split(':', '@')[2]);
         (await api.SendAsync("GET /v1/history/theirs/k")).Expect(403);
-        (await api.SendAsync("GET /v1/history?deleted")).Expect(403);
+        foreach (var target in (string[])["history?deleted", "commands", "undo?key=theirs/k", "undo?id=0123456789ab", "undo?to=1ms"])
+            (await api.SendAsync($"GET /v1/{target}")).Expect(403);
     }
 
     [Test]
@@ -177,13 +178,37 @@ internal sealed class RollbackCommandTests
         var key = $"race/{deletes}";
         _cluster.Done("history", "enable", "race/");
         foreach (var value in (string[])["a", "b"]) await _client.PutAsync(key, value);
-        var (rollback, plan) = (new RollbackPlan(0), new KeyPlan(PlanDetail.Keys));
-        rollback.Add(await _client.GetHistoryAsync(key), point: null);
-        await (deletes ? _client.DeleteAsync(key) : _client.PutAsync(key, "concurrent"));
-        plan.Add(Encoding.UTF8.GetBytes(key), await _client.GetAsync(key, ReadOptions.Quorum));
-        rollback.WritesOf(plan).ShouldBeEmpty();
-        Encoding.UTF8.GetString(rollback.Changed.ShouldHaveSingleItem().Span).ShouldBe(key);
-        plan.Skipped.ShouldHaveSingleItem().Reason.ShouldContain("has changed since it was compared");
+        var planner = new UndoPlanner(await _client.HistoryReaderAsync(default), ReadAfterWriteAsync, nowMs: 0);
+
+        var step = (await planner.RollBackAsync(await _client.GetHistoryAsync(key), point: null)).Steps.ShouldHaveSingleItem();
+        (step.Write, step.Obstacle!.Kind).ShouldBe((null, ObstacleKind.Changed));
+        step.Obstacle.Reason.ShouldContain($"'{key}' has changed since it was compared");
+
+        async Task<IReadOnlyList<ReadResult>> ReadAfterWriteAsync(ReadOnlyMemory<byte>[] keys)
+        {
+            await (deletes ? _client.DeleteAsync(key) : _client.PutAsync(key, "concurrent"));
+            return await _client.GetManyAsync(keys, ReadOptions.Quorum);
+        }
+    }
+
+    [Test]
+    public async Task Manual_requests_are_commands_and_the_routes_refuse_what_kvctl_refuses()
+    {
+        _cluster.Done("history", "enable", "curl/");
+        using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[1]}", _token.Split(':', '@')[2]);
+        (await api.SendAsync("PUT /v1/keys/curl/a", "good", "Kvd-Manual: true")).Expect(200);
+        var first = (await api.SendAsync("GET /v1/commands?prefix=curl/")).Expect(200)["change_id"];
+        foreach (var key in "ab") (await api.SendAsync($"PUT /v1/keys/curl/{key}", "bad", "Kvd-Change: 0123456789ab:2 by hand")).Expect(200);
+
+        (await api.SendAsync("GET /v1/commands?prefix=curl/")).Text.Trim().ShouldBe(_cluster.OutputOf("undo", "--prefix", "curl/", "--json"));
+        (await api.SendAsync("GET /v1/history/curl/b"))["message"].ShouldBe("by hand");
+        (await api.SendAsync($"GET /v1/undo?id={first}")).Expect(412);
+        (await api.SendAsync("GET /v1/undo?id=0123456789ab")).Expect(200)["change_header"].ShouldEndWith(":2 undo 0123456789ab");
+        foreach (var query in (string[])["", "id=x", "id=ffffffffffff", "key=curl/a&id=0123456789ab", "to=never", "prefix=curl/&to=2099-01-01T00:00:00Z"])
+            (await api.SendAsync($"GET /v1/undo?{query}")).Expect(400);
+        (await api.SendAsync("PUT /v1/keys/curl/a", "x", "Kvd-Change: 0123456789ab:0")).Expect(400);
+        _cluster.Done("undo", "0123456789ab");
+        (await RecordsAsync("curl/")).ShouldBe(["curl/a 676F6F64 "]);
     }
 
     [Test]

@@ -52,14 +52,15 @@ public sealed partial class LayeringTests
         ("Daemon.Reporting", ["Protocol", "Daemon.Measurement"]),
         ("Daemon.Input", ["Protocol", "Daemon.Notation", "Daemon.Reporting"]),
         ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
-        ("Daemon.Ctl", ["Protocol", .. Daemon("Notation", "Config", "Systemd", "Measurement", "Reporting", "Input", "Backup")]),
+        ("Daemon.Undo", ["Protocol", "Daemon.Reporting"]),
+        ("Daemon.Ctl", ["Protocol", .. Daemon("Notation", "Config", "Systemd", "Measurement", "Reporting", "Input", "Backup", "Undo")]),
         ("Daemon.Kvctl", ["Daemon.Ctl"]),
         ("Daemon.Diagnostics", ServerLayers("Reporting")),
         ("Daemon.Framing", ServerLayers()),
         ("Daemon.Peers", ServerLayers("Framing")),
         ("Daemon.Listeners", ServerLayers("Reporting", "Framing", "Peers")),
         ("Daemon.Membership", ServerLayers("Reporting", "Diagnostics", "Peers")),
-        ("Daemon.Api", [.. ServerLayers("Reporting", "Input", "Listeners"), "Protocol.Checksums"]),
+        ("Daemon.Api", [.. ServerLayers("Reporting", "Input", "Undo", "Listeners"), "Protocol.Checksums"]),
         ("Daemon.Etcd", ServerLayers("Listeners")),
         ("Daemon.Hosting", ServerLayers("Reporting", "Backup", "Diagnostics", "Framing", "Peers", "Listeners", "Api", "Etcd", "Membership")),
         ("Daemon.Commands", ServerLayers("Reporting", "Input", "Backup", "Ctl", "Diagnostics", "Membership", "Hosting")),
@@ -151,9 +152,9 @@ public sealed partial class LayeringTests
 
     [TestCase("KvStore.Core/Node/Etcd/X.cs", "KvStore.Core.Node.KeyHistories.StateMachine", "KeyHistoryHead", true)]
     [TestCase("KvStore.Core/Node/Etcd/X.cs", "KvStore.Core.Node.KeyHistories.StateMachine", "KeyHistoryNote", false)]
-    [TestCase("KvStore.Daemon/Ctl/Data/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", true)]
-    [TestCase("KvStore.Daemon/Ctl/Framework/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", true)]
-    [TestCase("KvStore.Daemon/Ctl/History/Documents/X.cs", "KvStore.Daemon.Ctl.History", "RollbackPlan", false)]
+    [TestCase("KvStore.Daemon/Ctl/Data/X.cs", "KvStore.Daemon.Ctl.History", "FolderHint", true)]
+    [TestCase("KvStore.Daemon/Ctl/Framework/X.cs", "KvStore.Daemon.Ctl.History", "FolderHint", true)]
+    [TestCase("KvStore.Daemon/Ctl/History/Documents/X.cs", "KvStore.Daemon.Ctl.History", "FolderHint", false)]
     public void An_internal_type_of_another_feature_is_found(string path, string imported, string type, bool isFound) =>
         ForeignUses(new SourceFile(path, $"using {imported};\n{type} x;\n")).Any().ShouldBe(isFound);
 

@@ -48,8 +48,9 @@ public sealed record Principal(Identity Identity, string Origin, AccessToken? To
     };
 
     /// <summary>Returns the author of a change that the caller calls manual. A message that is too long is left out.</summary>
-    internal Author ManualAuthor(string message = "") => (Author ?? Author.Unknown) with
+    internal Author ManualAuthor(WriteOrigin origin) => (Author ?? Author.Unknown) with
     {
-        WriteOrigin = WriteOrigin.Manual(Encoding.UTF8.GetByteCount(message) <= Author.MaxMessageBytes ? message : ""),
+        WriteOrigin = Encoding.UTF8.GetByteCount(origin.Message ?? "") <= Author.MaxMessageBytes ? origin
+            : WriteOrigin.Manual() with { Stamp = origin.Stamp },
     };
 }

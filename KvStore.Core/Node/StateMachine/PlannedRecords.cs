@@ -66,17 +66,20 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         FindStored(key, maxValueBytes) is { } stored && (stored.ExpiresAtMs != 0 || !IsInDeletedRange(key)) ? stored : null;
 
     /// <summary>As <see cref="Find(byte[], int)"/>, in the state before the entry.</summary>
-    public PlannedRecord? FindStored(byte[] key, int maxValueBytes)
+    public PlannedRecord? FindStored(byte[] key, int maxValueBytes) => FindStored(key, maxValueBytes, out _);
+
+    /// <param name="last">What the key's last write has left, even if it is dead. Null after garbage collection.</param>
+    public PlannedRecord? FindStored(byte[] key, int maxValueBytes, out RecordInfo? last)
     {
         using var view = store.Pin();
-        return Find(view, key, maxValueBytes);
+        return Find(view, key, maxValueBytes, out last);
     }
 
     /// <summary>Returns a system record as it was before the entry, or null.</summary>
     public PlannedRecord? FindSystem(byte[] key)
     {
         using var view = store.PinSystem();
-        return Find(view, key, int.MaxValue);
+        return Find(view, key, int.MaxValue, out _);
     }
 
     /// <param name="record">Null deletes the key.</param>
@@ -197,12 +200,13 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         new(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0, IsFast = entry.Header.Fast };
 
     /// <summary>The result must not depend on what is in memory. So a value above the size is left out, even if it could be had.</summary>
-    private PlannedRecord? Find(in ReadView view, byte[] key, int maxValueBytes)
+    private PlannedRecord? Find(in ReadView view, byte[] key, int maxValueBytes, out RecordInfo? last)
     {
         var lookup = mayWait
             ? view.Find(key, includeOverlay: false, maxValueBytes, out var info, out var value)
             : view.FindInMemory(key, includeOverlay: false, maxValueBytes, out info, out value);
         NeedsDisk |= lookup == Lookup.NeedsDisk;
+        last = lookup is Lookup.Absent or Lookup.NeedsDisk ? null : info;
         return PlannedRecord.Of(view, lookup, info, value, nowMs);
     }
 

@@ -21,19 +21,19 @@ internal static class HistoryRoutes
     private static readonly Parameter<bool> s_deleted = Parameters.Flag("deleted", "only keys that are deleted now, each with its deletion");
 
     /// <summary>An age is a negative number.</summary>
-    private static readonly Parameter<long> s_since = new(
+    public static readonly Parameter<long> Since = new(
         "since", "only changes after this time in ISO 8601, or within an age such as 1h", "a time in ISO 8601, or an age such as 1h",
         text => DurationText.TryParse(text, out var ms) && ms > 0 ? -ms : MomentText.TryParse(text, out ms) ? Math.Max(0, ms) : null);
 
     public static Route Get { get; } = new("GET", "/v1/history/{key}", "getHistory", "Lists the changes of a key, newest first.", GetAsync)
     {
-        Parameters = [s_since, s_keysOnly, Parameters.Key, Parameters.Timeout],
+        Parameters = [Since, s_keysOnly, Parameters.Key, Parameters.Timeout],
         Successes = [new(200, "a line for each change; 404 if no history is kept for the key", (Success.JsonLines, [KeyChangeDocument.Schema]))],
     };
 
     public static Route List { get; } = new("GET", "/v1/history", "listHistory", "Lists one page of the changes under a prefix, key by key.", ListAsync)
     {
-        Parameters = [Parameters.Prefix, s_since, s_deleted, s_keysOnly, s_cursor, Parameters.Timeout],
+        Parameters = [Parameters.Prefix, Since, s_deleted, s_keysOnly, s_cursor, Parameters.Timeout],
         Successes =
         [
             new(200, "a line for each change; 404 if no history is kept under the prefix", (Success.JsonLines, [KeyChangeDocument.Schema]))
@@ -42,6 +42,17 @@ internal static class HistoryRoutes
             },
         ],
     };
+
+    public static byte[] PrefixOf(ApiRequest request) =>
+        (request.Bytes(Parameters.Prefix) ?? []) is { Length: <= Limits.KeyBytes } prefix ? prefix
+        : throw ApiErrors.Invalid($"a prefix has at most {Limits.KeyBytes} bytes");
+
+    /// <summary>An age counts from the cluster's clock, which may be behind the log time.</summary>
+    public static async Task<long> ClockOfAsync(ApiRequest request, ReadOnlyMemory<byte> prefix)
+    {
+        var clockMs = (await request.Calls.Histories.PoliciesAsync(prefix)).ClockMs;
+        return clockMs > 0 ? clockMs : (long)request.Node.Host.TimeMs;
+    }
 
     private static async ValueTask<HttpResponse> GetAsync(ApiRequest request)
     {
@@ -53,8 +64,7 @@ internal static class HistoryRoutes
     private static async ValueTask<HttpResponse> ListAsync(ApiRequest request)
     {
         var scope = request.Get(s_deleted) == true ? HistoryScope.Deleted : HistoryScope.Prefix;
-        var prefix = request.Bytes(Parameters.Prefix) ?? [];
-        if (prefix.Length > Limits.KeyBytes) throw ApiErrors.Invalid($"a prefix has at most {Limits.KeyBytes} bytes");
+        var prefix = PrefixOf(request);
         var first = new KeyHistoryRequest(scope, prefix)
         {
             SinceMs = await SinceOfAsync(request, prefix),
@@ -81,13 +91,10 @@ internal static class HistoryRoutes
         return await RenderAsync(request, histories, first.SinceMs) with { Headers = [("Kvd-Cursor", more)] };
     }
 
-    /// <summary>An age counts from the cluster's clock, which may be behind the log time.</summary>
     private static async Task<long> SinceOfAsync(ApiRequest request, ReadOnlyMemory<byte> prefix)
     {
-        var since = request.Get(s_since) ?? 0;
-        if (since >= 0) return since;
-        var clockMs = (await request.Calls.Histories.PoliciesAsync(prefix)).ClockMs;
-        return Math.Max(0, (clockMs > 0 ? clockMs : (long)request.Node.Host.TimeMs) + since);
+        var since = request.Get(Since) ?? 0;
+        return since >= 0 ? since : Math.Max(0, await ClockOfAsync(request, prefix) + since);
     }
 
     private static async ValueTask<HttpResponse> RenderAsync(ApiRequest request, List<KeyHistory> histories, long sinceMs)

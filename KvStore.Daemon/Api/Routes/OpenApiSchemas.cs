@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 
 namespace KvStore.Daemon.Api.Routes;
 
@@ -32,6 +33,8 @@ internal sealed class OpenApiSchemas
         [CallerDocument.Schema] = CallerDocument.JsonSchema,
         [ErrorDocument.Schema] = ErrorDocument.JsonSchema,
         [KeyChangeDocument.Schema] = KeyChangeDocument.JsonSchema,
+        [CommandDocument.Schema] = CommandDocument.JsonSchema,
+        [UndoPlanDocument.Schema] = UndoPlanDocument.JsonSchema,
         [LeaseDocument.Schema] = LeaseDocument.JsonSchema,
         [PrefixDocument.Schema] = PrefixDocument.JsonSchema,
         [ReadDocument.Schema] = ReadDocument.JsonSchema,

@@ -106,6 +106,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         {
             var code = stopped is KvException failure ? context.Fail(CtlError.Of(failure, isHalfDone: true)) : ExitCode.Interrupted;
             context.Say("kvctl: only a part of the prefix is restored: repeat the command to finish");
+            restore.Undo?.SayAfterFailure();
             return code;
         }
     }

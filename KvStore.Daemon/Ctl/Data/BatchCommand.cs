@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
+using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -22,7 +23,7 @@ internal sealed class BatchCommand : CtlCommand
     public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
-        AddOptions(_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition, _mode.Quiet);
+        AddOptions(_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition, _mode.Quiet, _mode.Yes);
         Exclusive(_mode.IfHeld, _perPartition);
         Exclusive(_mode.Quiet, _printOld);
         Exclusive(_mode.Strong, _mode.Fast);
@@ -30,7 +31,7 @@ internal sealed class BatchCommand : CtlCommand
 
     public override string Details =>
         "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add or check. "
-        + "Other fields are ttl, if_absent, if_present, if_version and print_old, lease for a put, and min and max for an add. "
+        + "Other fields are ttl, if_absent, if_present, if_version and print_old, lease and expires_at for a put, and min and max for an add. "
         + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
     public override bool ServesPrograms => true;
@@ -54,7 +55,7 @@ internal sealed class BatchCommand : CtlCommand
         var held = _mode.Held(parse, context, operations.Select(operation => operation.Key.ToArray()));
         if (held is not null && operations.Length == Limits.BatchOperations)
             return context.Fail(TooLarge($"with --if-held, a batch has at most {Limits.BatchOperations - 1} operations"));
-        return await SendAsync(operations, options, parse.GetValue(_perPartition), held, context);
+        return await SendAsync(operations, options, parse, held, context);
     }
 
     private WriteOperation WithFlags(WriteOperation operation, ParseResult parse) => operation with
@@ -63,17 +64,20 @@ internal sealed class BatchCommand : CtlCommand
         ReturnsPrevious = operation.ReturnsPrevious || parse.GetValue(_printOld),
     };
 
-    private static async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, bool perPartition, HeldLock? held, CtlContext context)
+    private async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, ParseResult parse, HeldLock? held, CtlContext context)
     {
         try
         {
+            var keys = ChangeStamp.KeysOf(operations);
+            context = context.Stamped(keys.Length);
             await using var client = await context.ConnectAsync(options.RequestId);
+            await OverwriteWarning.ConfirmAsync(client, keys, asks: !parse.GetValue(_mode.Yes), context);
             using var names = new NamesRequest(client);
             var start = Stopwatch.GetTimestamp();
             try
             {
                 var results = held is null
-                    ? await client.BatchAsync(operations, options, perPartition, context.Interrupted)
+                    ? await client.BatchAsync(operations, options, parse.GetValue(_perPartition), context.Interrupted)
                     : await held.BatchAsync(client, operations, options.RequestId, context.Interrupted);
                 var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
                 return Print(operations, results, options, await names.GetAsync(), elapsedUs, context);

@@ -11,7 +11,7 @@ internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "re
 {
     public override string Details => "Fails with status 4 if the key has changed since the conflict.";
 
-    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual() with { Stamp = ChangeStamp.For(keys: 1) };
 
     protected override async Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
     {

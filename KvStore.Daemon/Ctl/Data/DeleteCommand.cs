@@ -11,7 +11,6 @@ internal sealed class DeleteCommand : CtlCommand
 {
     private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal");
     private readonly WriteModeOptions _mode = new();
     private readonly KeyEncoding _keyBase64 = new("KEY and PREFIX are");
 
@@ -19,7 +18,7 @@ internal sealed class DeleteCommand : CtlCommand
     {
         Arguments.Add(_keys);
         Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
-        AddOptions([_prefix, _yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]);
+        AddOptions([_prefix, _mode.Yes, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
         foreach (var option in forKeys) Exclusive(_prefix, option);
@@ -44,10 +43,9 @@ internal sealed class DeleteCommand : CtlCommand
             var bytes = _keyBase64.Prefix(parse, prefix);
             if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
             var mode = _mode.Mode(parse, context.Settings.Write, conditional: false);
-            return PrefixDeletion.RunAsync(bytes, mode, asks: !parse.GetValue(_yes), context.ToTheEnd());
+            return new PrefixDeletion(bytes, mode, asks: !parse.GetValue(_mode.Yes), context.ToTheEnd()).RunAsync();
         }
 
-        if (parse.GetValue(_yes)) throw new UsageException("--yes needs --prefix");
         if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
         var condition = _mode.Condition(parse);
         if (condition is { Kind: not ConditionKind.IfPresent } && keys.Length > 1) throw new UsageException("--if-version works with one key only");
@@ -57,6 +55,7 @@ internal sealed class DeleteCommand : CtlCommand
         {
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
-        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, _mode.Held(parse, context, keys)).RunAsync(keys, default);
+        var held = _mode.Held(parse, context, keys);
+        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, held) { Asks = !parse.GetValue(_mode.Yes) }.RunAsync(keys, default);
     }
 }

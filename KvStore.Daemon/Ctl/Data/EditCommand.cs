@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -35,7 +36,7 @@ internal sealed class EditCommand : CtlCommand
         "It runs VISUAL, EDITOR or vi. The record keeps its expiry, and the presence or absence of a final line feed. "
         + "If the key changes meanwhile, or the write fails, your text stays in a private file.";
 
-    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual() with { Stamp = ChangeStamp.For(keys: 1) };
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -44,6 +45,7 @@ internal sealed class EditCommand : CtlCommand
         var stored = await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, context.Interrupted);
         if (stored.Lease != 0) throw new UsageException("the record has a lease, so it belongs to a running program. 'kvctl put' would replace it");
         if (stored.Value.Span.Contains((byte)0)) throw new UsageException("the value is binary: change it with 'kvctl put KEY @FILE'");
+        if (stored.Found) await OverwriteWarning.ConfirmAsync(client, [key], asks: !parse.GetValue(_force), context);
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         plan.Add(key, stored);
 
@@ -70,7 +72,10 @@ internal sealed class EditCommand : CtlCommand
             return failure.Signal == ProcessSyscalls.SigHup ? ExitCode.BySignal(failure.Signal) : ExitCode.Interrupted;
         }
 
-        var result = PlanDocument.Of(plan, isPlan: false);
+        var result = PlanDocument.Of(plan, isPlan: false) with
+        {
+            ChangeId = plan.Counts.Written > 0 ? context.Settings.WriteOrigin.Stamp?.Id : null,
+        };
         context.Print(result.Json(), result.Changes.Count == 0 ? "Nothing was changed.\n" : result.ChangesText);
         return ExitCode.Done;
     }
@@ -86,7 +91,7 @@ internal sealed class EditCommand : CtlCommand
             if (!isForced && MistakeIn(value, stored.Value) is { } mistake) await ConfirmAsync(mistake, context);
             var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
             if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
-                await new ConditionalBatches([write], Limits.MinPartitions).RunAsync(client, undo: null, context.Interrupted);
+                await new ConditionalBatches([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
             isSaved = true;
         }
         finally

@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -67,7 +68,7 @@ internal sealed class GetCommand : CtlCommand
             await using var client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
             var current = new KeyReads(client, keys, options, context);
             if (at is null) await current.PlanAsync();
-            var point = at is null || etcdRevision is not null ? null : await HistoryPoint.OfAsync(_at.Name, at, client, keys[0], context);
+            var point = at is null || etcdRevision is not null ? null : await PointArgument.OfAsync(_at.Name, at, client, keys[0], context);
 
             // Plain output names no node. An error that does asks for the names itself.
             using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
@@ -140,7 +141,7 @@ internal sealed class GetCommand : CtlCommand
         var start = Stopwatch.GetTimestamp();
         try
         {
-            var result = await at.ReadAsync(client, key, context.Interrupted);
+            var result = await PastRead.GetAsync(client, key, at, context.Interrupted);
             return new KeyAnswer(result, null, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, null);
         }
         catch (KvException e)
@@ -157,7 +158,7 @@ internal sealed class GetCommand : CtlCommand
         if (PastRevision.IsRevision(at, out var revision) && outside is null) return revision;
         if (revision is { IsLogIndex: false } && outside is not null) throw PastRevision.OutsideHistory(_at.Name, outside);
         if (revision is { IsLogIndex: false }) throw new UsageException($"{_at.Name}: '{at}' is not an etcd revision, which is at least 1");
-        HistoryPoint.Check(_at.Name, at, takesRevision: true, context);
+        PointArgument.Check(_at.Name, at, takesRevision: true, context);
         return null;
     }
 

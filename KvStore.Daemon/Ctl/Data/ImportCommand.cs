@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -9,6 +10,7 @@ using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -18,8 +20,6 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
 internal sealed class ImportCommand : CtlCommand
 {
-    private const int MaxManualBytes = 256 << 10;
-
     private readonly Argument<string> _source = Parameters.Operand(
         "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
@@ -47,7 +47,8 @@ internal sealed class ImportCommand : CtlCommand
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        AddOptions(_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff, _plan.ShowSecrets);
+        AddOptions(_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet);
+        AddOptions(_plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_plan.Plan, _offset);
     }
@@ -56,15 +57,7 @@ internal sealed class ImportCommand : CtlCommand
 
     public override bool ServesPrograms => true;
 
-    /// <summary>
-    /// Only a small file counts as a manual change, because it is usually configuration. A bulk load would push
-    /// everything else out of the history.
-    /// </summary>
-    public override WriteOrigin OriginOf(ParseResult parse) =>
-        parse.GetRequiredValue(_source) is not "-" and var path
-        && new FileInfo(SnapshotPath.Of(path)) is { Exists: true, Length: > 0 and <= MaxManualBytes }
-            ? WriteOrigin.Manual()
-            : WriteOrigin.Program;
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual();
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -82,21 +75,36 @@ internal sealed class ImportCommand : CtlCommand
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
         if (parse.GetValue(_plan.Plan))
             return await new ImportPlan(format, prefix, ifAbsent, parse.GetValue(_allowEmpty), context).RunAsync(input, _plan.DetailOf(parse, context));
-        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, replaces: !ifAbsent, context);
+        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, replaces: !ifAbsent, !parse.GetValue(_plan.Yes), context);
+        return await WriteAsync(input, prefix, mode, parse, context);
+    }
+
+    private async Task<int> WriteAsync(Stream source, byte[] prefix, WriteMode mode, ParseResult parse, CtlContext context)
+    {
+        var (format, ifAbsent) = (parse.GetValue(_format), parse.GetValue(_ifAbsent));
         BulkWriter? writer = null;
         try
         {
             await using var client = await context.ConnectToAllAsync();
-            var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
-            writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
+            var input = context.Settings.WriteOrigin.IsManual ? await BufferAsync(source, parse, context) : new(source, null);
+            var startMs = BulkWriter.NowMs(client);
+            var keys = await input.KeysAsync(format, prefix, parse.GetValue(_offset) ?? 0, startMs, context.Interrupted);
+            var scope = keys is { Count: > 0 and <= ChangeStamp.MaxKeys } ? keys.Aggregate(RecordedCommand.CommonPrefix).ToArray() : prefix;
+            var history = await HistoryCost.AskAsync(client, scope, context);
+            var undo = new UndoOffer(context, client.KnownTopology!, scope, history.Reply, keys);
+            if (!ifAbsent && keys is not { Count: 0 }) await WarnAsync(client, undo, scope, keys, parse);
+
+            await using var stamped = await undo.Context.ReconnectAsync(client);
+            var records = new ImportRecords(format, prefix, () => Math.Max(startMs, BulkWriter.NowMs(stamped)));
+            writer = new BulkWriter(stamped, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
-                History = ifAbsent ? HistoryCost.None : await HistoryCost.AskAsync(client, prefix, context),
+                History = history.For(undo),
             };
             await using (writer)
             {
-                return isEnv
-                    ? await ImportVariablesAsync(input, prefix, format == ImportFormat.Dotenv, writer, context)
-                    : await ImportAsync(input, records, parse, writer, context);
+                return format is ImportFormat.Env or ImportFormat.Dotenv
+                    ? await ImportVariablesAsync(input.Stream, prefix, format == ImportFormat.Dotenv, writer, undo)
+                    : await ImportAsync(input.Stream, records, parse, writer, undo);
             }
         }
         catch (KvException e)
@@ -105,20 +113,40 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
-    private static async Task ConfirmAsync(byte[]? prefix, bool replaces, CtlContext context)
+    private async Task<ImportInput> BufferAsync(Stream source, ParseResult parse, CtlContext context)
+    {
+        try
+        {
+            using var progress = new Progress(context, "importing", () => (0, null));
+            return await ImportInput.OfAsync(source, context.Interrupted);
+        }
+        catch (OperationCanceledException) when (parse.GetValue(_format) is not (ImportFormat.Env or ImportFormat.Dotenv))
+        {
+            context.Say($"kvctl: records written: 0; continue with --offset {parse.GetValue(_offset) ?? 0}");
+            throw;
+        }
+    }
+
+    /// <summary>Says if the import may replace values for good.</summary>
+    private async Task WarnAsync(KvClient client, UndoOffer undo, byte[] prefix, IEnumerable<ReadOnlyMemory<byte>>? keys, ParseResult parse)
+    {
+        var asks = !parse.GetValue(_plan.Yes);
+        var context = parse.GetRequiredValue(_source) == "-" ? undo.Context.AtTerminal() : undo.Context;
+        if (undo.Warning is null) await OverwriteWarning.ConfirmAsync(client, keys ?? [], asks, context);
+        else if (await OverwriteWarning.MayHaveKeysAsync(client, prefix, context)) await Confirmation.WarnAsync(context, undo.Warning, asks);
+    }
+
+    private static async Task ConfirmAsync(byte[]? prefix, bool replaces, bool asks, CtlContext context)
     {
         var doubt = prefix is [] ? "--prefix is empty, so the keys stay as in the input. If you mean that, leave it out" : KeyPrefix.GapOf(prefix);
-        await Confirmation.WarnAsync(context, doubt, asks: true);
+        await Confirmation.WarnAsync(context, doubt, asks);
         if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
             context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
-        if (replaces && !context.Settings.WriteOrigin.IsManual && context.Streams.ErrorIsTerminal)
-        {
-            context.Say($"kvctl: the history of manual changes does not record a pipe, or a file above {MaxManualBytes >> 10} KiB. "
-                + "Without a history of the prefix, only a backup can undo this import");
-        }
-
         if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
     }
+
+    private static void Print(ImportDocument result, UndoOffer undo) => undo.Context.Print(
+        (result with { ChangeId = undo.IdAfter(result.Written) }).Json(), result.Text() + undo.TextAfter(result.Written));
 
     private static string AdviceFor(ImportFormat? format) => format switch
     {
@@ -128,8 +156,9 @@ internal sealed class ImportCommand : CtlCommand
     };
 
     private static async Task<int> ImportVariablesAsync(
-        Stream input, byte[] prefix, bool isDotenv, BulkWriter writer, CtlContext context)
+        Stream input, byte[] prefix, bool isDotenv, BulkWriter writer, UndoOffer undo)
     {
+        var context = undo.Context;
         try
         {
             var dialect = isDotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
@@ -146,8 +175,7 @@ internal sealed class ImportCommand : CtlCommand
         }
 
         await writer.CompleteAsync();
-        var result = new ImportDocument(writer.Written, writer.Kept);
-        context.Print(result.Json(), result.Text());
+        Print(new ImportDocument(writer.Written, writer.Kept), undo);
         return ExitCode.Done;
     }
 
@@ -173,8 +201,9 @@ internal sealed class ImportCommand : CtlCommand
     }
 
     private async Task<int> ImportAsync(
-        Stream input, ImportRecords records, ParseResult parse, BulkWriter writer, CtlContext context)
+        Stream input, ImportRecords records, ParseResult parse, BulkWriter writer, UndoOffer undo)
     {
+        var context = undo.Context;
         var (offset, allowsEmpty) = (parse.GetValue(_offset) ?? 0, parse.GetValue(_allowEmpty));
         var valueless = allowsEmpty || parse.GetValue(_ifAbsent) ? null : new ValuelessRecords(writer);
         var reader = records.ReaderOf(input);
@@ -194,8 +223,7 @@ internal sealed class ImportCommand : CtlCommand
                 context.Say($"kvctl: all values were empty, so existing keys were kept: {ValuelessRecords.Advice}");
             if (records.LooksLikeConsul)
                 context.Say("kvctl: all values look like base64, but are stored as text. --format consul decodes them");
-            var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
-            context.Print(result.Json(), result.Text());
+            Print(new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged), undo);
             return valueless is not null && writer.Kept > 0 ? ExitCode.Partial : ExitCode.Done;
         }
         catch (FormatException e)
@@ -211,6 +239,7 @@ internal sealed class ImportCommand : CtlCommand
             if (canContinue)
             {
                 var next = await writer.SettleAsync(valueless?.Position ?? Math.Max(offset, reader.Position));
+                if (writer.HasWritten) undo.SayAfterFailure();
                 context.Say($"kvctl: records written: {writer.Written}; continue with --offset {next}");
             }
         }

@@ -28,7 +28,10 @@ internal sealed class PutCommand : CtlCommand
         Arguments.Add(_value);
         Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
         Option[] options =
-            [_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId, _mode.Quiet, _keyBase64, _valueBase64];
+        [
+            _literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId,
+            _mode.Quiet, _mode.Yes, _keyBase64, _valueBase64,
+        ];
         foreach (var option in options) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(conditions);
@@ -59,7 +62,8 @@ internal sealed class PutCommand : CtlCommand
         var value = await ValueAsync(parse, context);
         if (value.Length is > RecordedChange.MaxValueBytes and <= Limits.ValueBytes && context.Streams.ErrorIsTerminal)
             context.Say($"kvctl: no history keeps a value above {RecordedChange.MaxValueBytes >> 10} KiB, so only a backup can bring this one back");
-        if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held).RunAsync([key], value);
+        var run = new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held) { Asks = !parse.GetValue(_mode.Yes) };
+        if (value.Length <= Limits.ValueBytes) return await run.RunAsync([key], value);
         var tooLarge = new RequestError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
         return context.ToTheEnd().Fail(tooLarge with { Advice = "compress it, or split it over several keys" }, key, options.Mode.Name());
     }

@@ -80,7 +80,7 @@ internal sealed class SyncCommand : CtlCommand
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
         if (prunes) await source.ProtectAsync(plan);
         writes.AddRange(plan.End(prunes));
-        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks, OffersUndo = true }.RunAsync(writes);
+        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
         return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
     }
 }

@@ -5,6 +5,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
 
@@ -16,13 +17,18 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
     /// <summary>How many deletes are in flight at once.</summary>
     private const int AtOnce = 128;
 
+    /// <summary>Whether it asks on a terminal before a write without an undo.</summary>
+    public bool Asks { get; init; }
+
     /// <param name="value">The value of the operation; empty for deletes.</param>
     public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
     {
         KvClient client;
+        var distinct = keys.Select(key => (ReadOnlyMemory<byte>)key).Distinct(KeyComparer.Instance).ToList();
+        var stamped = context.Stamped(distinct.Count);
         try
         {
-            client = await context.ConnectAsync(options.RequestId);
+            client = await stamped.ConnectAsync(options.RequestId);
         }
         catch (KvException e)
         {
@@ -32,6 +38,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
 
         await using (client)
         {
+            if (options.Condition != WriteCondition.IfAbsent) await OverwriteWarning.ConfirmAsync(client, distinct, Asks, stamped);
             using var names = new NamesRequest(client);
             int? code = null;
             foreach (var some in keys.Chunk(AtOnce))

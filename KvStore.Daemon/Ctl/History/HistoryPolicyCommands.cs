@@ -46,8 +46,11 @@ internal sealed class HistoryEnableCommand : AdminCommand
 
         await PolicySurvey.ChangeAsync(client, change, prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
-        var policy = survey.Policies.FirstOrDefault(one => one.HasPrefix(prefix)) ?? throw HistoryPoint.Refusal(
-            "another operator has disabled this history meanwhile", "see 'sudo kvctl history list'");
+        var policy = survey.Policies.FirstOrDefault(one => one.HasPrefix(prefix))
+            ?? throw new KvException(KvError.InvalidRequest, "another operator has disabled this history meanwhile")
+            {
+                Advice = "see 'sudo kvctl history list'",
+            };
         var (under, kind) = (prefix.Length > 0 ? $" under '{KeyText.Display(prefix)}'" : "", isManual ? " manual" : "");
         context.Print(
             PolicyDocument.Json(survey, changed: before?.Rules != policy.Rules),
@@ -58,12 +61,13 @@ internal sealed class HistoryEnableCommand : AdminCommand
     /// <summary>Says which past values the new policy deletes, or returns null.</summary>
     private static async Task<string?> LossOfAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
     {
-        if (present.IsManual == next.IsManual)
-        {
-            return next.Keep >= present.Keep && next.ForMs >= present.ForMs ? null
-                : $"these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
-                + "The lower limit deletes past values for good";
-        }
+        var lowered = next.Keep >= present.Keep && next.ForMs >= present.ForMs ? null
+            : $"these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
+            + "The lower limit deletes past values for good";
+        if (present.IsManual == next.IsManual) return lowered;
+        var level = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Level;
+        var inherits = present.IsManual && level.Number >= FeatureLevel.HistoryLineage;
+        if (inherits && lowered is null) return null;
 
         var reader = await client.HistoryReaderAsync(context.Interrupted);
         var pages = reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, next.Prefix) { OmitsValues = true });
@@ -71,8 +75,9 @@ internal sealed class HistoryEnableCommand : AdminCommand
             history => history.Changes.Count > 1 && step.Page.Policies.Find(history.Key.Span)!.HasPrefix(present.Prefix.Span)))
             .FirstOrDefaultAsync(context.Interrupted);
         return lost is null ? null
+            : inherits ? lowered
             : $"the new history begins empty, which deletes past values such as those of '{KeyText.Display(lost.Key.Span)}'. "
-            + "No rollback can bring them back afterwards";
+            + (present.IsManual ? "To keep them, first run 'sudo kvctl cluster finalize-upgrade'" : "No undo can bring them back afterwards");
     }
 }
 
@@ -103,6 +108,8 @@ internal sealed class HistoryDisableCommand : AdminCommand
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
         var left = string.Concat(survey.Policies.Select(policy =>
             $"The policy of {PolicyScope.NameOf(policy.Prefix.Span, policy.IsManual)} still applies.\n"));
+        if (exists && survey.Policies is [{ IsManual: true }, ..])
+            left += "Older manual changes may remain. 'sudo kvctl history purge' deletes them.\n";
         context.Print(PolicyDocument.Json(survey, exists), (exists ? $"The policy of {name} is removed.\n" : $"There is no policy of {name}.\n") + left);
         return ExitCode.Done;
     }

@@ -31,10 +31,10 @@ internal sealed class HistoryShowCommand : CtlCommand
     {
         var since = parse.GetValue(_since);
         var (name, isKey) = _keyBase64.KeyOrPrefix(parse, _key, _prefix);
-        if (since is not null) HistoryPoint.Check(_since.Name, since, takesRevision: false, context);
+        if (since is not null) PointArgument.Check(_since.Name, since, takesRevision: false, context);
 
         await using var client = await context.ConnectAsync();
-        var sinceMs = since is null ? 0 : (await HistoryPoint.OfAsync(_since.Name, since, client, name, context)).TimeMs;
+        var sinceMs = since is null ? 0 : (await PointArgument.OfAsync(_since.Name, since, client, name, context)).TimeMs;
         var reader = await client.HistoryReaderAsync(context.Interrupted);
         var table = new KeyHistoryTable
         {

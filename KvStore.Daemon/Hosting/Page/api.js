@@ -19,18 +19,20 @@ export const events = new EventTarget();
 
 /** The status is 0 if there was no answer. */
 export class ApiError extends Error {
-  constructor(status, message) {
+  constructor(status, message, key = null) {
     super(message);
     this.status = status;
+    this.key = key;
   }
 }
 
-const sentence = text => text.trim().replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()).replace(/([^.])$/, '$1.');
+export const sentence = text => text.trim().replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()).replace(/([^.])$/, '$1.');
 
 const errorOf = (response, body) => {
   try {
-    const { message, advice } = JSON.parse(new TextDecoder().decode(body));
-    return new ApiError(response.status, [message, advice].filter(Boolean).map(sentence).join(' ') || `HTTP status ${response.status}.`);
+    const { message, advice, key } = JSON.parse(new TextDecoder().decode(body));
+    const text = [message, advice].filter(Boolean).map(sentence).join(' ') || `HTTP status ${response.status}.`;
+    return new ApiError(response.status, text, key && fromField(key));
   } catch {
     return new ApiError(response.status, `HTTP status ${response.status}.`);
   }
@@ -127,19 +129,41 @@ export const history = async (key, signal) => {
   return answer.status === 404 ? null : documentsOf(answer).map(line => ({ ...line, value: line.value && fromField(line.value) }));
 };
 
-/** All recorded changes under a prefix, each key's newest first. */
-export const changes = async (prefix, withValues, signal) => {
+/** The recorded changes under a prefix that belong to no command, without their values. */
+export const otherChanges = async (prefix, signal) => {
   const lines = [];
   let [cursor, bytes] = [null, 0];
   do {
-    const answer = await request('v1/history', { prefix, cursor, keys_only: !withValues && 'true' }, { signal });
+    const answer = await request('v1/history', { prefix, cursor, keys_only: 'true' }, { signal });
     bytes += answer.body.byteLength;
-    if (bytes > changesBytes) throw new ApiError(413, 'These changes are too large for a browser. Open a smaller folder, or use kvctl rollback.');
-    for (const line of documentsOf(answer)) lines.push({ ...line, key: fromField(line.key), value: line.value && fromField(line.value) });
+    if (bytes > changesBytes) throw new ApiError(413, 'These changes are too large for a browser. Open a smaller folder, or use kvctl undo.');
+    for (const line of documentsOf(answer)) if (!line.change_id && line.change !== 'baseline') lines.push({ ...line, key: fromField(line.key) });
     cursor = answer.headers.get('Kvd-Cursor');
   } while (cursor);
   return lines;
 };
+
+/** The manual commands under a prefix, newest first. */
+export const commands = async (prefix, signal) => documentsOf(await request('v1/commands', { prefix }, { signal }));
+
+/** The node's plan for an undo or a rollback. `batches` is a list of lists of steps. */
+export const plan = async (parameters, signal) => {
+  const [found] = documentsOf(await request('v1/undo', parameters, { signal }));
+  const decode = ({ key, value, current_value: current, ...rest }) =>
+    ({ ...rest, key: fromField(key), value: value && fromField(value), current: current && fromField(current) });
+  return { ...found, batches: found.batches.map(batch => batch.steps.map(decode)) };
+};
+
+const operationOf = ({ key, value, expires_at, if_version }) => ({
+  key: { base64: btoa(key) },
+  ...value === null ? { op: 'delete' } : { op: 'put', value: { base64: btoa(value) } },
+  ...expires_at && { expires_at },
+  ...if_version ? { if_version } : { if_absent: true },
+});
+
+/** Writes steps of a plan atomically. */
+export const writeSteps = (change, steps) =>
+  request('v1/batch', {}, { method: 'POST', body: JSON.stringify(steps.map(operationOf)), headers: change ? { 'Kvd-Change': change } : {} });
 
 export const activity = async signal => documentsOf(await request('v1/activity', {}, { signal, limitMs: 5000 }))[0];
 

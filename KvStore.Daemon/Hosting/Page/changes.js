@@ -1,22 +1,24 @@
-// The dialog with the recent changes of a folder, and with the plan of its rollback.
-import { ApiError, changes, describeFailedWrite, put, remove } from './api.js';
+// The dialog with the recent changes of a folder, and with the plan of an undo. The node makes the plan.
+import { ApiError, commands, otherChanges, plan, sentence } from './api.js';
+import { renderDiff } from './diff.js';
 import { $, make, show } from './dom.js';
 import { count, moment } from './format.js';
-import { isLiveAt, planRollback } from './rollback.js';
-import { mayWrite } from './session.js';
+import { unlessSecret } from './secrets.js';
+import { mayWrite, session } from './session.js';
+import { writePlan } from './undo.js';
 import { visible, visibleText } from './viewer.js';
 
-const shownGroups = 50;
+const shownRows = 50;
 const shownKeys = 200;
-const writers = 6;
+const openDiffs = 30;
 
-/** Changes of one author that follow each other this closely count as one command. */
+/** Changes without an id count as one row if they have one author, and follow each other this closely. */
 const groupGapMs = 1000;
 
 let working = null;
 
-/** The writes of the plan on the screen. */
-let planned = [];
+/** The plan on the screen. */
+let planned = null;
 
 const keysText = number => `${count(number)} ${number === 1 ? 'key' : 'keys'}`;
 
@@ -42,63 +44,81 @@ const reporting = async (signal, work) => {
   }
 };
 
-const showSteps = steps => show($('folder-rows'), ...steps.slice(0, shownKeys).map(({ key, action, skipped }) =>
-  make('li', {}, make('small', { class: 'tag' }, action ?? 'skip'), make('span', { class: 'what' }, data(key), skipped ? `: ${skipped}` : ''))),
-steps.length > shownKeys ? make('li', { class: 'faint' }, `and ${keysText(steps.length - shownKeys)} more`) : '');
+const tag = text => make('small', { class: 'tag' }, text);
 
-const showPlan = (prefix, time) => {
+const skippedRow = (...reason) => make('li', {}, tag('skip'), make('span', { class: 'what' }, ...reason));
+
+const stepRow = ({ action, key, value, current, authors, note }, index) => {
+  const about = [`changed by ${authors.join(', ')}`, note].filter(Boolean).join('; ');
+  const details = make('details', { class: 'what' }, make('summary', {}, data(key), ' ', make('small', { class: 'faint' }, ...visibleText(about))));
+  const fill = () => details.append(...unlessSecret(key, () => renderDiff(current ?? '', value ?? '')));
+  if (index < openDiffs) fill();
+  else details.addEventListener('toggle', fill, { once: true });
+  details.open = index < openDiffs;
+  return make('li', {}, tag(action), details);
+};
+
+const rowsOf = (items, rowOf) => [
+  ...items.slice(0, shownKeys).map(rowOf),
+  ...items.length > shownKeys ? [make('li', { class: 'faint' }, `and ${keysText(items.length - shownKeys)} more`)] : [],
+];
+
+const showPlan = (title, parameters) => {
   const signal = reset('Planning ...');
   return reporting(signal, async () => {
-    const steps = planRollback(await changes(prefix, true, signal), time);
-    planned = steps.filter(step => step.action);
+    planned = await plan(parameters, signal);
+    const [steps, skipped] = [planned.batches.flat(), planned.skipped_keys];
     const counted = action => count(steps.filter(step => step.action === action).length);
-    show($('folder-status'), `This undoes the recorded changes since ${moment(time)}. Keys to add: ${counted('add')}, `
-      + `to replace: ${counted('replace')}, to delete: ${counted('delete')}, skipped: ${counted(undefined)}.`);
+    show($('folder-status'), `${title} Keys to add: ${counted('add')}, to replace: ${counted('replace')}, `
+      + `to delete: ${counted('delete')}, skipped: ${count(skipped.length)}.`);
+    show($('folder-problem'), ...visibleText(planned.warnings.map(sentence).join(' ')));
 
-    // Deletions and skipped keys come first, so that a long list does not hide them.
-    const rank = step => ['delete', undefined, 'replace', 'add'].indexOf(step.action);
-    showSteps(steps.sort((a, b) => rank(a) - rank(b)));
-    $('confirm-rollback').hidden = planned.length === 0;
+    // Skipped keys and deletions come first, so that a long list does not hide them.
+    const rank = step => ['delete', 'replace', 'add'].indexOf(step.action);
+    steps.sort((a, b) => rank(a) - rank(b) || (a.key < b.key ? -1 : 1));
+    $('folder-rows').replaceChildren(...rowsOf(skipped, ({ reason }) => skippedRow(...visibleText(reason))), ...rowsOf(steps, stepRow));
+    show($('confirm-rollback'), `${parameters.to ? 'Roll back' : 'Undo'}${skipped.length > 0 ? ' the other keys' : ''}`);
+    $('confirm-rollback').hidden = steps.length === 0;
   });
 };
 
-/** Returns the reason if the write was not made. */
-const write = async ({ wanted, base }) => {
-  // To write an expired record would delete the present one.
-  if (wanted && !isLiveAt(wanted, Date.now())) return 'its old record has expired';
-  try {
-    await (wanted ? put(base, wanted.value, { expires_at: wanted.expires_at }) : remove(base));
-    return null;
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    return error.status === 412 ? 'it has changed meanwhile' : describeFailedWrite(error);
-  }
+const confirm = async () => {
+  const signal = reset('Writing ...');
+  const { skipped_keys: skipped, batches } = planned;
+  const { done, left } = await writePlan(planned, signal, written =>
+    show($('folder-status'), `${count(written)} of ${keysText(batches.flat().length)} ... Close stops the rest.`));
+  if (signal.aborted) return;
+  show($('folder-status'), `Restored: ${keysText(done)}.`);
+  show($('folder-problem'), left.length + skipped.length > 0 ? 'These were not restored:' : '');
+  $('folder-rows').replaceChildren(
+    ...rowsOf(left, ({ key, reason }) => skippedRow(data(key), `: ${reason}`)),
+    ...rowsOf(skipped, ({ reason }) => skippedRow(...visibleText(reason))));
 };
 
-const rollBack = async () => {
-  const signal = reset('');
-  const [steps, left] = [planned.values(), []];
-  let done = 0;
-  await Promise.all(Array.from({ length: writers }, async () => {
-    for (const step of steps) {
-      if (signal.aborted) return;
-      const skipped = await write(step);
-      if (skipped) left.push({ key: step.key, skipped });
-      else done++;
-      if (!signal.aborted) show($('folder-status'), `${count(done)} of ${keysText(planned.length)} ... Close stops the rollback.`);
-    }
-  }));
-  if (signal.aborted) return;
-  show($('folder-status'), `Rolled back: ${keysText(done)}.`);
-  show($('folder-problem'), left.length > 0 ? `Not rolled back: ${keysText(left.length)}.` : '');
-  showSteps(left);
+const button = (label, title, parameters) => {
+  const element = make('button', { type: 'button' }, label);
+  element.addEventListener('click', () => showPlan(title, { ...parameters, skip_incomplete: 'true' }));
+  return mayWrite() ? element : '';
 };
+
+const rowOf = (prefix, { time, by, message, what, change_id: id, isWhole }) => {
+  // The command may have keys in other folders.
+  const widest = session.identity.prefixes.find(allowed => prefix.startsWith(allowed)) ?? '';
+  const to = new Date(Date.parse(time) - 1).toISOString();
+  return make('li', {},
+    make('span', { class: 'when' }, moment(time)),
+    make('span', { class: 'what' }, ...visibleText(`${by} `), ...what, ...visibleText(message ? ` (${message})` : '')),
+    id ? tag(id) : '',
+    id ? button('Undo', `This undoes the command ${id}.`, { id, prefix: isWhole ? prefix : widest }) : '',
+    button('Roll back', `This reverts all recorded changes from ${moment(time)} on.`, { prefix, to }));
+};
+
+const newestFirst = (a, b) => b.time.localeCompare(a.time);
 
 /** One command of an operator reaches its own node at the local socket, and the others over the network. */
 const authorOf = ({ user, by, message }) => `${user ?? by}\n${message}`;
 
-/** Newest first, each with its changes newest first. */
-const groupsOf = lines => lines.filter(line => line.change !== 'baseline').sort((a, b) => b.time.localeCompare(a.time)).reduce((groups, line) => {
+const groupsOf = lines => lines.sort(newestFirst).reduce((groups, line) => {
   const next = groups.at(-1)?.at(-1);
   const continues = next && authorOf(next) === authorOf(line) && Date.parse(next.time) - Date.parse(line.time) < groupGapMs;
   if (continues) groups.at(-1).push(line);
@@ -106,33 +126,42 @@ const groupsOf = lines => lines.filter(line => line.change !== 'baseline').sort(
   return groups;
 }, []);
 
-const rowOf = (prefix, group, isNewest) => {
-  const { time, by, message, key } = group.at(-1);
+const entryOfGroup = group => {
   const summary = Object.entries({ put: 'changed', delete: 'deleted', purge: 'purged' })
     .map(([kind, verb]) => [verb, new Set(group.filter(line => line.change === kind).map(line => line.key)).size])
     .filter(([, keys]) => keys > 0).map(([verb, keys]) => `${verb} ${keysText(keys)}`).join(', ');
-  const undo = make('button', { type: 'button' }, isNewest ? 'Undo' : 'Undo from here');
-  undo.addEventListener('click', () => showPlan(prefix, time));
-  return make('li', {},
-    make('span', { class: 'when' }, moment(time)),
-    make('span', { class: 'what' }, ...visibleText(by), ` ${summary}${group.length > 1 ? ', such as ' : ': '}`, data(key),
-      ...visibleText(message ? ` (${message})` : '')),
-    mayWrite() ? undo : '');
+  return { ...group.at(-1), what: [`${summary}${group.length > 1 ? ', such as ' : ': '}`, data(group.at(-1).key)] };
+};
+
+const entryOfCommand = command => {
+  const isWhole = command.found_keys >= command.keys;
+  return { ...command, isWhole, what: visibleText(command.summary + (isWhole ? '' : ` (found ${command.found_keys} of ${command.keys})`)) };
+};
+
+const open = (...scope) => {
+  show($('folder-prefix'), ...scope);
+  $('folder-changes').showModal();
 };
 
 export const showChanges = prefix => {
   const signal = reset('Loading ...');
-  show($('folder-prefix'), ...prefix ? [' under ', data(prefix)] : []);
-  $('folder-changes').showModal();
+  open(...prefix ? [' under ', data(prefix)] : []);
   return reporting(signal, async () => {
-    const lines = await changes(prefix, false, signal);
-    const groups = groupsOf(lines);
-    const gaps = lines.some(line => line.only_manual) ? 'Only manual changes are recorded here, and what programs have written stays.' : '';
-    show($('folder-status'), groups.length === 0 ? 'No change is recorded.' : gaps);
-    $('folder-rows').replaceChildren(...groups.slice(0, shownGroups).map((group, index) => rowOf(prefix, group, index === 0)));
+    const [manual, others] = await Promise.all([commands(prefix, signal), otherChanges(prefix, signal)]);
+
+    // Each kind has its own limit, so that a busy program hides no command.
+    const entries = [...manual.slice(0, shownRows).map(entryOfCommand), ...groupsOf(others).slice(0, shownRows).map(entryOfGroup)];
+    show($('folder-status'), entries.length === 0 ? 'No change is recorded.'
+      : 'Undo reverts one command. Roll back also reverts all later recorded changes. Both show their plan first.');
+    $('folder-rows').replaceChildren(...entries.sort(newestFirst).map(entry => rowOf(prefix, entry)));
   });
 };
 
-$('confirm-rollback').addEventListener('click', rollBack);
+export const undoLastChange = key => {
+  open(' of ', data(key));
+  return showPlan('This undoes the last change of the key.', { key });
+};
+
+$('confirm-rollback').addEventListener('click', confirm);
 $('close-changes').addEventListener('click', () => $('folder-changes').close());
 $('folder-changes').addEventListener('close', () => working?.abort());

@@ -3,6 +3,7 @@ import { describeFailedWrite, get, put } from './api.js';
 import { fromArray, fromEscaped, fromText, runsOf, toEscaped, toText } from './bytes.js';
 import { $, show } from './dom.js';
 import { moment, size } from './format.js';
+import { lossOf } from './undo.js';
 import { isJson, render } from './viewer.js';
 
 // A text area with more than this lags at each keystroke.
@@ -62,7 +63,7 @@ const open = (record, key, saved) => {
   $('ttl').placeholder = record?.expiresAt ? 'unchanged' : 'never';
   show($('editor-note'), record?.lease ? 'The record stays attached to its lease. If it is a lock, any change makes its holder lose it.'
     : `${record?.expiresAt ? `The record expires at ${moment(record.expiresAt)}. To change that, enter` : 'Enter'} a duration such as 30s or 12h, or never.`);
-  showProblem('');
+  showProblem(lossOf(record));
   $('editor').showModal();
   $(record ? 'editor-value' : 'editor-key').focus();
   $('editor-value').setSelectionRange(0, 0);

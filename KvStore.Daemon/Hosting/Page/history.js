@@ -1,9 +1,9 @@
 // The changes of the open key, each with its diff, and the dialog that restores one.
-import { ApiError, describeFailedWrite, history, put, remove } from './api.js';
+import { ApiError, describeFailedWrite, history, put } from './api.js';
+import { undoLastChange } from './changes.js';
 import { renderDiff } from './diff.js';
 import { $, make, show } from './dom.js';
 import { moment, size } from './format.js';
-import { isLiveAt, replacedBy } from './rollback.js';
 import { unlessSecret } from './secrets.js';
 import { mayWrite } from './session.js';
 import { render, visible, visibleText } from './viewer.js';
@@ -12,8 +12,10 @@ const verbs = { put: 'Changed', delete: 'Deleted', purge: 'History purged' };
 
 let loading = null;
 
-/** The record that the user saw when the dialog opened, and the change whose value it gets. Without one, the key is deleted. */
+/** The record that the user saw when the dialog opened, and the change whose value it gets. */
 let toRestore = null;
+
+const isLiveAt = (change, time) => change.found && !(change.expires_at && Date.parse(change.expires_at) <= time);
 
 const detailsOf = (change, before) => {
   if (change.change === 'baseline' && !change.found) return [make('p', { class: 'faint' }, 'The key had no record.')];
@@ -26,22 +28,18 @@ const detailsOf = (change, before) => {
 const askToRestore = (record, change) => {
   toRestore = { record, change };
   show($('restoration-key'), ...visible(record.key));
-  show($('restoration-diff'), ...unlessSecret(record.key, () => renderDiff(record.value ?? '', change?.value ?? '')));
-  show($('restoration-title'), change ? 'Restore this value?' : 'Delete this key again?');
-  show($('confirm-restoration'), change ? 'Restore' : 'Delete');
+  show($('restoration-diff'), ...unlessSecret(record.key, () => renderDiff(record.value ?? '', change.value)));
   show($('restoration-problem'));
   $('confirm-restoration').disabled = false;
   $('restoration').showModal();
 };
 
-/** `change` has the wanted record. It is null for none, and undefined if the history does not show it. */
-const buttonOf = (label, record, change) => {
-  const isPossible = change === null ? record.value !== null : change !== undefined && change.value !== null && isLiveAt(change, Date.now());
-  if (!isPossible || !mayWrite() || record.lease) return '';
+const buttonOf = (label, record, ask) => {
+  if (!mayWrite() || record.lease) return '';
   const button = make('button', { type: 'button', class: label.toLowerCase() }, label);
   button.addEventListener('click', event => {
     event.preventDefault();
-    askToRestore(record, change);
+    ask();
   });
   return button;
 };
@@ -49,13 +47,14 @@ const buttonOf = (label, record, change) => {
 const rowOf = (record, change, before, isOpen) => {
   const isCurrent = record.tag === `"${change.revision}"`;
   const mayUndo = isOpen && (isCurrent || (change.change === 'delete' && record.value === null)) && ['put', 'delete'].includes(change.change);
+  const mayRestore = change.value !== null && isLiveAt(change, Date.now());
   const what = change.change !== 'baseline' ? `${verbs[change.change]} by` : change.only_manual ? 'Changed by' : 'Written';
   const row = make('details', {}, make(
     'summary', {},
     make('span', { class: 'when' }, moment(change.time)),
     make('span', { class: 'what' }, ...visibleText(`${what} ${change.by}${change.message ? ` (${change.message})` : ''}`)),
-    isCurrent ? make('small', { class: 'tag' }, 'current') : buttonOf('Restore', record, change),
-    mayUndo ? buttonOf('Undo', record, replacedBy(change, before)) : ''));
+    isCurrent ? make('small', { class: 'tag' }, 'current') : mayRestore ? buttonOf('Restore', record, () => askToRestore(record, change)) : '',
+    mayUndo ? buttonOf('Undo', record, () => undoLastChange(record.key)) : ''));
 
   // A thousand diffs would take seconds, so each is made when it is opened.
   // An open row gets its diff now, because the toggle event comes later, and would move the buttons below.
@@ -98,9 +97,9 @@ $('confirm-restoration').addEventListener('click', async () => {
 
   // To write an expired record would delete the present one.
   const { record, change } = toRestore;
-  if (change && !isLiveAt(change, Date.now())) return show($('restoration-problem'), 'That record has expired meanwhile, so nothing was restored.');
+  if (!isLiveAt(change, Date.now())) return show($('restoration-problem'), 'That record has expired meanwhile, so nothing was restored.');
   try {
-    await (change ? put(record, change.value, { expires_at: change.expires_at }) : remove(record));
+    await put(record, change.value, { expires_at: change.expires_at });
     $('restoration').close();
     $('record-key').focus();
   } catch (error) {

@@ -9,6 +9,7 @@ import { showHistory } from './history.js';
 import { folderOf } from './route.js';
 import { maskAgain, unlessSecret } from './secrets.js';
 import { allows, mayWrite, session } from './session.js';
+import { lossOf } from './undo.js';
 import { narrowScreen, render, viewNames, viewsOf, visible } from './viewer.js';
 
 let key = null;
@@ -132,7 +133,7 @@ let toDelete = null;
 $('delete').addEventListener('click', () => {
   toDelete = record;
   show($('deletion-key'), ...visible(key));
-  show($('deletion-problem'), record.lease ? 'The record has a lease. If it is a lock, its holder loses it.' : '');
+  show($('deletion-problem'), record.lease ? 'The record has a lease. If it is a lock, its holder loses it.' : lossOf(record));
   $('confirm-deletion').disabled = false;
   $('deletion').showModal();
 });

@@ -263,7 +263,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Id = frame.RequestId,
             DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
             Principal = principal,
-            Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin.Message) : null,
+            Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin) : null,
             Client = _address,
             Trace = frame.Trace,
         };

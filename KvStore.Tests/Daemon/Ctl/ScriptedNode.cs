@@ -15,7 +15,7 @@ namespace KvStore.Tests.Daemon.Ctl;
 internal sealed class ScriptedNode : IAsyncDisposable
 {
     private readonly StubNode _stub;
-    private readonly Dictionary<FrameType, Func<byte[], ScriptedReply>> _script = [];
+    private readonly Dictionary<FrameType, Func<StubRequest, ScriptedReply>> _script = [];
     private readonly SortedDictionary<string, byte[]> _records = new(StringComparer.Ordinal);
     private readonly ConcurrentQueue<Exception> _failures = [];
     private ulong _index;
@@ -41,7 +41,10 @@ internal sealed class ScriptedNode : IAsyncDisposable
     }
 
     /// <summary>Answers requests of a type by the given function.</summary>
-    public ScriptedNode On(FrameType type, Func<byte[], ScriptedReply> reply)
+    public ScriptedNode On(FrameType type, Func<byte[], ScriptedReply> reply) => OnRequest(type, request => reply(request.Body));
+
+    /// <summary>As <see cref="On"/>, for an answer that depends on the connection.</summary>
+    public ScriptedNode OnRequest(FrameType type, Func<StubRequest, ScriptedReply> reply)
     {
         _script[type] = reply;
         return this;
@@ -65,7 +68,7 @@ internal sealed class ScriptedNode : IAsyncDisposable
         var reply = ScriptedReply.Close;
         try
         {
-            reply = _script.TryGetValue(request.Type, out var script) ? script(request.Body) : Default(request.Type, request.Body);
+            reply = _script.TryGetValue(request.Type, out var script) ? script(request) : Default(request.Type, request.Body);
         }
         catch (Exception failure)
         {

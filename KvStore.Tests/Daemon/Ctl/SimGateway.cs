@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using System.Text;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Framework.Output;
@@ -25,10 +26,10 @@ internal sealed class SimGateway : IAsyncDisposable
     {
         _world = cluster.World;
         _trueClock = new SimClock(cluster.World);
-        Author? author = null;
-        _node.On(FrameType.Hello, body => Locked(() =>
+        var authors = new Dictionary<object, Author>();
+        _node.OnRequest(FrameType.Hello, request => Locked(() =>
         {
-            author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl") { WriteOrigin = Hello.Decode(body).WriteOrigin };
+            authors[request.Connection] = Author with { WriteOrigin = Hello.Decode(request.Body).WriteOrigin };
             return ScriptedReply.Of(FrameType.HelloAck, new HelloAck
             {
                 Node = 1,
@@ -46,10 +47,11 @@ internal sealed class SimGateway : IAsyncDisposable
         var forwarded = Enum.GetValues<FrameType>()
             .Where(type => type != FrameType.Topology && RequestTypes.Find(type)?.Server == RequestServer.Coordinator);
         foreach (var type in forwarded)
-            _node.On(type, body => Locked(() => Forward(type, body)));
+            _node.OnRequest(type, request => Locked(() => Forward(type, request.Body, authors[request.Connection])));
 
-        ScriptedReply Forward(FrameType type, byte[] body)
+        ScriptedReply Forward(FrameType type, byte[] body, Author? author = null)
         {
+            if (type == FrameType.Write) LastStamp = author?.Stamp ?? LastStamp;
             if (type == FrameType.Write) Interfere();
             if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
             var reply = cluster.Await(cluster.Send(1, type, body, author: author));
@@ -60,6 +62,18 @@ internal sealed class SimGateway : IAsyncDisposable
 
     /// <summary>The endpoint for other clients.</summary>
     public string Address => _node.Address;
+
+    /// <summary>Who runs kvctl.</summary>
+    public Author Author { get; set; } = new(AuthorKind.RemoteOperator, "admin", "kvctl");
+
+    /// <summary>The stamp of the last write that had one.</summary>
+    public ChangeStamp? LastStamp { get; set; }
+
+    /// <summary>What the user types after a question.</summary>
+    public string Answer { get; set; } = "yes";
+
+    /// <summary>If set, standard input is a pipe with this text.</summary>
+    public string? Piped { get; set; }
 
     /// <summary>The environment of kvctl.</summary>
     public Dictionary<string, string> Variables { get; } = [];
@@ -83,7 +97,7 @@ internal sealed class SimGateway : IAsyncDisposable
 
     public Task<CtlRun> RunAsync(params string[] words) => RunAsync(isTerminal: false, words);
 
-    /// <param name="isTerminal">Whether a user sits there, and answers yes.</param>
+    /// <param name="isTerminal">Whether a user sits there, and gives the <see cref="Answer"/>.</param>
     public async Task<CtlRun> RunAsync(bool isTerminal, params string[] words)
     {
         using var output = new MemoryStream();
@@ -95,9 +109,10 @@ internal sealed class SimGateway : IAsyncDisposable
             OpenInput = () => Locked(() =>
             {
                 Interfere();
-                return new MemoryStream(Encoding.UTF8.GetBytes("yes\n"));
+                return PipeReader.Create(new MemoryStream(Encoding.UTF8.GetBytes(Piped ?? $"{Answer}\n"))).AsStream();
             }),
-            InIsTerminal = isTerminal,
+            OpenTerminal = () => new MemoryStream(Encoding.UTF8.GetBytes($"{Answer}\n")),
+            InIsTerminal = isTerminal && Piped is null,
             OutIsTerminal = isTerminal,
             ErrorIsTerminal = isTerminal,
             Environment = name => Variables.GetValueOrDefault(name),

@@ -27,6 +27,7 @@ internal static class MessageTargets
             [
                 "KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "RecordedChange.DecodeStored",
                 "Author.Decode", "WriteOrigin.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode",
+                "PolicyLineage.Decode", "ChangeStamp.Parse",
             ],
         ["Sizes"] = ["SizesRequest.Decode"],
         ["SizesReply"] = ["SizesReply.Decode", "SizeRow.Decode"],

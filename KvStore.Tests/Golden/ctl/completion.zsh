@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -98,7 +98,8 @@ _kvctl() {
             'sync:make a prefix equal to a directory or an env file'
             'edit:edit a value in your editor'
             'history:record and show who changed keys'
-            'rollback:undo changes of keys that have a history'
+            'undo:list recent commands, or revert one of them'
+            'rollback:return keys to their values at a time'
             'conflicts:inspect and restore fast writes discarded in conflicts'
             'exec:run a command with keys as environment variables'
             'watch:print changes of keys, or run a command after them'
@@ -144,6 +145,7 @@ _kvctl() {
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--quiet:print only errors'
+            '--yes:do not ask on a terminal'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -176,7 +178,7 @@ _kvctl() {
             ) ;;
         'delete') asks=keys offers=(
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
-            '--yes:with --prefix\: do not ask on a terminal'
+            '--yes:do not ask on a terminal'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-present:write only if the key exists; implies --strong'
@@ -243,6 +245,7 @@ _kvctl() {
             '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--quiet:print only errors'
+            '--yes:do not ask on a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -287,6 +290,7 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
+            '--yes:do not ask on a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -307,7 +311,7 @@ _kvctl() {
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--format:for a file\: env (default) or dotenv, as for import'
             '--message:a note for the history, such as a commit id'
-            '--yes:do not ask on a terminal before keys are deleted'
+            '--yes:do not ask on a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -403,6 +407,22 @@ _kvctl() {
             '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
+        'undo') offers=(
+            '--prefix:look only at the keys with this prefix'
+            '--plan:only list the keys that would be written and deleted'
+            '--diff:show the changed lines of the values even without a terminal'
+            '--show-secrets:on a terminal, also show the values whose keys look like secrets'
+            '--skip-incomplete:leave out the keys that cannot be restored, and exit with 10 then'
+            '--yes:do not ask on a terminal'
+            '--key-base64:PREFIX is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
         'rollback') asks=keys offers=(
             '--prefix:roll back all keys with this prefix; needs --to'
             '--to:a time or an age, such as 14\:31 or 10m; for one key also a revision'
@@ -411,7 +431,7 @@ _kvctl() {
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
             '--skip-incomplete:with --prefix\: leave the keys whose history does not reach back as they are, and exit with 10 then'
             '--recorded-times:go by the times that '\''history show'\'' lists, although the clocks have jumped or differ'
-            '--yes:do not ask on a terminal before keys are deleted'
+            '--yes:do not ask on a terminal'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
@@ -934,7 +954,7 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
-            '--yes:do not ask on a terminal before keys are deleted'
+            '--yes:do not ask on a terminal'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
@@ -1221,6 +1241,7 @@ _kvctl() {
             'sync'
             'token'
             'top'
+            'undo'
             'version'
             'watch'
             '--man:print the whole help as a man page\: kvctl help --man | man -l -'
@@ -1247,6 +1268,7 @@ _kvctl() {
             'kvd.bench/1'
             'kvd.ca/1'
             'kvd.change/1'
+            'kvd.command/1'
             'kvd.conflict/1'
             'kvd.connect/1'
             'kvd.count/1'
@@ -1286,6 +1308,7 @@ _kvctl() {
             'kvd.stop/1'
             'kvd.token/1'
             'kvd.top/1'
+            'kvd.undo-plan/1'
             'kvd.version/1'
             'kvd.whoami/1'
             'kvd.write/1'

@@ -193,6 +193,23 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     [Test]
+    public void The_oldest_of_too_many_disabled_prefixes_shortens_the_whole_manual_history()
+    {
+        var manual = HistoryPolicy.Initial with { Lineage = PolicyLineage.None };
+        var times = new List<long>();
+        for (var i = 0; i <= PolicyLineage.MaxDisabled; i++)
+        {
+            Enable(manual, Policy($"{i}/") with { Lineage = PolicyLineage.None });
+            Enable(manual);
+            times.Add(_nowMs);
+        }
+
+        var policy = _store.Policies!.All.ShouldHaveSingleItem();
+        (policy.CompleteMsOf("other"u8), policy.CompleteMsOf("1/k"u8)).ShouldBe((times[0], times[1]));
+        policy.Lineage!.Disabled.Length.ShouldBe(PolicyLineage.MaxDisabled);
+    }
+
+    [Test]
     public void The_policies_of_an_older_topology_change_nothing()
     {
         Enable(Policy("a/"));

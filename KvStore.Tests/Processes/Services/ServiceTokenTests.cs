@@ -113,7 +113,7 @@ internal sealed class ServiceTokenTests
         declined.Error.ShouldContain("is not yes");
         (await RunAsync(null, "get app/e/1")).Out.ShouldStartWith("changed");
         (await RunAsync("n\n", "delete --prefix app/e/")).Code.ShouldBe(2);
-        (await RunAsync("yes\n", "delete --prefix app/e/")).Out.ShouldMatch("^Records deleted: 1.\n.*\nTo undo: ");
+        (await RunAsync("yes\n", "delete --prefix app/e/")).Out.ShouldMatch("^Records deleted: 1.\nTo undo: ");
         (await RunAsync(null, "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 0.\n");
 
         Task<CtlRun> RunAsync(string? answer, string line) => CtlRun.AnsweringAsync(

@@ -8,7 +8,7 @@ internal static class RandomHistories
     public static Author Author(Random random) => new((AuthorKind)random.Next(5), new string('n', random.Next(9)), "10.0.0.7");
 
     public static HistoryPolicies Policies(Random random) =>
-        new([.. Enumerable.Range(0, random.Next(3)).Select(_ => new HistoryPolicy(Bytes(random), 20, 9_000) { SinceIndex = 5, CompleteMs = random.Next() })])
+        new([.. Enumerable.Range(0, random.Next(3)).Select(_ => Policy(random))])
         {
             Version = (ulong)random.Next(),
         };
@@ -18,6 +18,7 @@ internal static class RandomHistories
         Partition = (ushort)random.Next(),
         OmitsValues = random.Next(2) == 0,
         IncludesManual = random.Next(2) == 0,
+        IncludesInherited = random.Next(2) == 0,
         SinceMs = random.NextInt64(),
         Cursor = Bytes(random),
     };
@@ -29,12 +30,22 @@ internal static class RandomHistories
         Room = new HistoryRoom(random.Next(), random.Next()),
     };
 
+    private static HistoryPolicy Policy(Random random) => new(Bytes(random), 20, 9_000)
+    {
+        SinceIndex = 5,
+        CompleteMs = random.Next(),
+        Lineage = random.Next(2) == 0 ? new PolicyLineage(3, [new DisabledPrefix(Bytes(random), random.Next())]) : null,
+    };
+
+    private static WriteOrigin Manual(Random random) =>
+        WriteOrigin.Manual("note") with { Stamp = random.Next(2) == 0 ? new ChangeStamp("3f9c21d07ab4", 12) : null };
+
     private static RecordedChange Change(Random random) => new()
     {
         Kind = (RecordedChangeKind)random.Next(4),
         TimeMs = random.NextInt64(),
         Revision = new WireRevision(1, (ulong)random.Next(), 3, 4),
-        By = Author(random) with { WriteOrigin = random.Next(2) == 0 ? WriteOrigin.Manual("note") : WriteOrigin.Program },
+        By = Author(random) with { WriteOrigin = random.Next(2) == 0 ? Manual(random) : WriteOrigin.Program },
         Found = true,
         Value = random.Next(2) == 0 ? "value"u8.ToArray() : default(ReadOnlyMemory<byte>?),
         ValueBytes = 5,

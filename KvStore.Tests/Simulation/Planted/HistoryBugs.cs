@@ -26,7 +26,7 @@ internal static class HistoryBugs
             "history-skips-merges", "a merge is recorded", "KvStore.Core/Node/FastWrites/StateMachine/MergeRecords.cs",
             "_keys.ForEach(Planned.Prepare);", "_keys.ForEach(key => Planned.EtcdHistory.Read(key));") with { Story = $".{nameof(ClusterHistoryTests)}." },
         Undo(
-            "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Ctl/Shared/Queries/HistoryPoint.cs",
+            "rollback-ignores-doubt", "a time in doubt is refused", "KvStore.Daemon/Undo/HistoryPoint.cs",
             "change.EarliestMs <= LatestMs", "false"),
         Undo(
             "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Backup/Restoring/PrefixRestore.cs",
@@ -34,9 +34,16 @@ internal static class HistoryBugs
             "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null")
             with { Story = nameof(UndoCommandTests.A_restore_writes_only_what_was_confirmed) },
         Undo(
-            "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Ctl/History/RollbackPlan.cs",
-            "_expired.Where(key => plan.Has(key.Span))", "_expired.Where(key => key.IsEmpty)"),
+            "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Undo/UndoStep.cs",
+            "!old.IsLiveAt(nowMs)", "!old.Found"),
+        Judged("undo-ignores-count", "an incomplete command is refused", "KvStore.Daemon/Undo/UndoPlanner.cs", "command.Found < command.Stamp.Keys"),
+        Judged(
+            "rollback-enters-gap", "a time in a gap is refused", "KvStore.Daemon/Undo/Verdict.cs", "following?.Kind == RecordedChangeKind.Baseline"),
+        Judged("history-ignores-tombstone", "a replaced tombstone is a baseline", Plan, "policy is { IsManual: true } && policy.Lineage is not null"),
     ];
+
+    /// <summary>A condition that never holds, which the oracle of undo notices.</summary>
+    private static PlantedBug Judged(string name, string breaks, string file, string condition) => Undo(name, breaks, file, condition, "false");
 
     private static PlantedBug Undo(string name, string breaks, string file, string right, string wrong) =>
         Told(name, breaks, file, right, wrong) with { Story = $".{nameof(UndoModelTests)}." };

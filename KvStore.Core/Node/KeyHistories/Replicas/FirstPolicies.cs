@@ -18,6 +18,6 @@ internal struct FirstPolicies
     {
         if (!topology.Histories.HasManual || store.Policies is { Version: > 0 } || _loggedIn == term) return null;
         _loggedIn = term;
-        return KeyHistoryPolicyEntry.Of(topology.Histories with { Version = topology.Version });
+        return KeyHistoryPolicyEntry.Of(KeyHistoryPolicyEntry.WantedBy(topology));
     }
 }

@@ -33,7 +33,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     private ulong _passed;
 
     /// <summary>The trims of the running pass by prefix, and its position. Null between passes.</summary>
-    private Dictionary<ReadOnlyMemory<byte>, PolicyTrim>? _trims;
+    private Dictionary<ReadOnlyMemory<byte>, Trims>? _trims;
     private byte[] _cursor = [];
 
     /// <summary>The last proposed entry. The shard sets it.</summary>
@@ -52,9 +52,10 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         var (bytes, manualBytes) = KeyHistoryState.SizeIn(system);
         (led.Status.Usage.KeyHistoryBytes, led.Status.Usage.ManualHistoryBytes) = (bytes, manualBytes);
         _checkNs = bytes > 0 ? context.NowNs + CheckIntervalNs : long.MaxValue;
-        if (topology.Version > policies.Version && !policies.HasRulesOf(topology.Histories))
+        var wanted = KeyHistoryPolicyEntry.WantedBy(topology);
+        if (wanted.Version > policies.Version && !policies.HasRulesOf(wanted))
         {
-            Propose([KeyHistoryPolicyEntry.Of(topology.Histories with { Version = topology.Version })]);
+            Propose([KeyHistoryPolicyEntry.Of(wanted)]);
             return;
         }
 
@@ -74,7 +75,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     {
         var nowMs = context.Clock.ExpiryNowMs(system.LogTime);
         _trims = policies.All.ToDictionary(
-            policy => policy.Prefix, policy => new PolicyTrim(nowMs - (long)policy.ForMs), KeyComparer.Instance);
+            policy => policy.Prefix, policy => new Trims(nowMs - (long)policy.ForMs), KeyComparer.Instance);
         var intervalMs = policies.All.Select(policy => (long)policy.ForMs / 16).Append(MaxPassIntervalMs).Min();
         _passNs = context.NowNs + (intervalMs * 1_000_000);
         _passed = policies.Version;
@@ -83,14 +84,14 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     /// <summary>Makes the pass also drop the oldest changes of the largest policies.</summary>
     private void Shrink(in ReadView system, HistoryPolicies policies, bool isManual, long targetBytes)
     {
-        var freed = policies.All.Where(policy => policy.IsManual == isManual)
+        var freed = policies.All.Where(policy => isManual || !policy.IsManual)
             .ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
         byte[] cursor = [];
         do cursor = HeadScan.Step(system, [], cursor, Measure);
         while (cursor.Length > 0);
 
         var bytes = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
-        foreach (var (policy, parts) in freed) _trims![policy.Prefix].ShrinkTo(bytes, parts);
+        foreach (var (policy, parts) in freed) _trims![policy.Prefix].Of(isManual).ShrinkTo(bytes, parts);
 
         bool Measure(KeyHistoryHead head)
         {
@@ -107,7 +108,8 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         _cursor = HeadScan.Step(system, [], _cursor, head =>
         {
             var policy = policies.Find(head.Key);
-            var cutoff = policy is null ? default : _trims!.GetValueOrDefault(policy.Prefix)?.CutoffOf(head) ?? default;
+            var trims = policy is null ? null : _trims!.GetValueOrDefault(policy.Prefix);
+            var cutoff = trims?.Of(head.IsManual).CutoffOf(head) ?? default;
             if (head.ExcessAt(policy, cutoff) is not (> 0 and var excess)) return true;
             if (room <= 0)
             {
@@ -132,5 +134,14 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
             entries.ForEach(replica.ProposeCleanup);
             Proposed = replica.Raft.Log.LastIndex.Value;
         });
+    }
+
+    /// <summary>The manual histories that a policy has inherited still shrink with the other manual ones.</summary>
+    private sealed class Trims(long agedMs)
+    {
+        private readonly PolicyTrim _manual = new(agedMs);
+        private readonly PolicyTrim _ordinary = new(agedMs);
+
+        public PolicyTrim Of(bool isManual) => isManual ? _manual : _ordinary;
     }
 }

@@ -15,11 +15,26 @@ internal readonly record struct KeyHistoryItem(ushort Slot, long TimeMs, int Byt
 /// <param name="ChangedMs">It drops the whole history if the last change was by this time.</param>
 internal readonly record struct KeyHistoryCutoff(long EndedMs, long ChangedMs);
 
+internal enum HeadForm : byte
+{
+    Plain = 0,
+
+    /// <summary>It began as a manual history, and has all changes since its <see cref="KeyHistoryHead.CompleteMs"/>.</summary>
+    Converted = 1,
+
+    /// <summary>
+    /// It is no history. It only says that the key's tombstone comes from a manual delete which found no record. Its
+    /// <see cref="KeyHistoryHead.CompleteMs"/> is the time of the tombstone before, or 0.
+    /// </summary>
+    Placeholder = 2,
+}
+
 /// <summary>
 /// The system record that lists the changes of one key: 'k' and the key. Each change is a record of its own: 'v', the
 /// head's id and a slot. The id's highest bit of 32 marks a head of the manual policy.
 /// A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
+/// At feature level 5, its <see cref="HeadForm"/> follows, unless that is plain.
 /// </summary>
 internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 {
@@ -44,7 +59,9 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 
     public byte[] Key => key;
 
-    public bool IsManual => (number & ManualFlag) != 0;
+    public bool IsManual => (number & ManualFlag) != 0 && Form != HeadForm.Converted;
+
+    public HeadForm Form { get; set; }
 
     /// <summary>The entry of the last change.</summary>
     public ulong LastIndex { get; set; }
@@ -92,7 +109,9 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
         byte[] key = [.. systemKey[1..Math.Min(systemKey.Length, 1 + MaxPlainBytes)], .. reader.ReadBytes8()];
         var head = new KeyHistoryHead(key, firstIndex, number) { LastIndex = lastIndex, CompleteMs = completeMs, LiveUntilMs = liveUntilMs };
         head.Items.Capacity = 1 + (reader.Remaining / ItemBytes);
-        while (reader.Remaining > 0) head.Items.Add(new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
+        while (reader.Remaining >= ItemBytes)
+            head.Items.Add(new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
+        if (reader.Remaining > 0) head.Form = (HeadForm)reader.ReadUInt8();
         return head;
     }
 
@@ -112,6 +131,7 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
             writer.Int32(item.Bytes);
         }
 
+        if (Form != HeadForm.Plain) writer.UInt8((byte)Form);
         writer.Complete();
     }
 
@@ -127,7 +147,15 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 
     /// <summary>Whether it is left from a history that was disabled, so that changes may be missing.</summary>
     public bool IsOrphanOf(HistoryPolicy? policy) =>
-        policy is null || LastIndex < policy.SinceIndex || policy.IsManual != IsManual;
+        !IsInheritedBy(policy) && (policy is null || LastIndex < policy.SinceIndex || policy.IsManual != IsManual);
+
+    /// <summary>Whether it is a manual history that continues under a policy of all changes, and has had none of them yet.</summary>
+    public bool IsInheritedBy(HistoryPolicy? policy) => IsManual && Form == HeadForm.Plain
+        && policy is { IsManual: false, Lineage.ManualSinceIndex: > 0 and var since } && LastIndex >= since;
+
+    /// <summary>Whether a change has begun this head without a baseline, which would have had the first slot.</summary>
+    public bool IsCreation(KeyHistoryItem item, RecordedChange change) =>
+        item.Slot == 0 && change.Kind == RecordedChangeKind.Put && change.Revision.Index == firstIndex;
 
     /// <summary>Whether the key has changed after the last item.</summary>
     /// <param name="storedIndex">The entry that wrote the key's record. 0 if it has none.</param>

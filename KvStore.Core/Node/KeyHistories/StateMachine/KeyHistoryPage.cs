@@ -25,7 +25,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         byte[] next = [];
         if (request.Scope == HistoryScope.Key) AddKey();
         else if (request.Scope != HistoryScope.Policies) next = HeadScan.Step(view.System, request.Prefix.Span, request.Cursor.Span, AddChanged);
-        var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = Latest(policy.CompleteMs) });
+        var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = CompleteMsOf(policy), Lineage = null });
         var bytes = request.Prefix.IsEmpty ? (ulong)KeyHistoryState.SizeIn(view.System).Bytes : 0;
         return new KeyHistoryReply(_policies with { All = policies }, bytes, next, _keys) { ClockMs = clockMs };
     }
@@ -47,7 +47,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (_policies.Find(request.Prefix.Span) is not { } policy) return;
         var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
         if (view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) && !info.IsTombstone
-            && KeyHistoryHead.Decode(headKey, value) is var head && !head.IsOrphanOf(policy))
+            && KeyHistoryHead.Decode(headKey, value) is var head && IsShown(head))
         {
             _keys.Add(WithGap(HistoryOf(head, request.SinceMs), head));
             return;
@@ -59,29 +59,31 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         // A compaction may have dropped the value of a record that has expired since.
         if (stored is not null && info.IsDead(NowMs)) stored = stored with { Value = null, UnreadBytes = 0 };
         RecordedChange[] changes = stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : [];
-        _keys.Add(new KeyHistory(request.Prefix, Latest(policy.CompleteMs), changes) { IsManual = policy.IsManual });
+        if (policy.IsManual && changes is [var baseline]) changes[0] = Dated(baseline, info.IsMerged ? NowMs : 0);
+        _keys.Add(new KeyHistory(request.Prefix, CompleteMsOf(policy), changes) { IsManual = policy.IsManual });
     }
 
     /// <summary>Appends the key's present state to a manual history, if a program has changed the key since.</summary>
     private KeyHistory WithGap(KeyHistory history, KeyHistoryHead head)
     {
         if (!head.IsManual) return history;
+        var endMs = PlannedKeyHistory.GapEndOf(_policies.Find(head.Key)!, NowMs);
         var valueBytes = request.OmitsValues ? 0 : RecordedChange.MaxValueBytes;
         var lookup = view.Records.Find(head.Key, includeOverlay: false, valueBytes, out var info, out var value);
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, NowMs);
 
         // A tombstone also shows that a program has changed the key, until garbage collection removes it.
-        if (!head.IsOutdated(lookup == Lookup.Absent ? 0 : info.Revision.Version.Index.Value, NowMs)) return history;
+        if (!head.IsOutdated(lookup == Lookup.Absent ? 0 : info.Revision.Version.Index.Value, endMs)) return history;
         _bytes += stored?.Value?.Length ?? 0;
         var present = stored is { Lease: 0 } ? PlannedKeyHistory.BaselineOf(stored, HistoryPolicy.Manual) : null;
-        var gap = PlannedKeyHistory.GapOf(present, head, NowMs);
-        return history with { Changes = [.. history.Changes, gap with { LogMs = gap.TimeMs }] };
+        var gap = PlannedKeyHistory.GapOf(present, head, endMs);
+        return history with { Changes = [.. history.Changes, Dated(gap, info.IsMerged ? endMs : 0)] };
     }
 
     private bool AddChanged(KeyHistoryHead head)
     {
         var isDeleted = request.Scope == HistoryScope.Deleted;
-        var isAsked = !head.IsOrphanOf(_policies.Find(head.Key)) && (!isDeleted || head.LiveUntilMs == 0);
+        var isAsked = IsShown(head) && (!isDeleted || head.LiveUntilMs == 0);
         if (isAsked && !IsBefore(head.Items[^1], request.SinceMs))
         {
             var history = HistoryOf(head, isDeleted ? long.MaxValue : request.SinceMs);
@@ -105,9 +107,15 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         // After a trim or a purge, the history begins with its first change.
         var first = changes[0];
         var beginsWithFirst = skipped == 0 && first.LogMs == head.CompleteMs && first.Kind != RecordedChangeKind.Baseline;
-        var completeMs = beginsWithFirst ? first.LoggedByMs : Latest(head.CompleteMs);
-        var earlier = changes.TakeWhile(change => change.LoggedByMs <= sinceMs).Count();
-        return new KeyHistory(head.Key, completeMs, changes[Math.Max(0, earlier - 1)..]) { IsManual = head.IsManual };
+        var completeMs = beginsWithFirst && head.Form == HeadForm.Plain ? first.LoggedByMs : Latest(head.CompleteMs);
+        var policy = _policies.Find(head.Key)!;
+        if (head.IsInheritedBy(policy)) completeMs = Math.Max(completeMs, Latest(policy.CompleteMs));
+        var start = Math.Max(0, changes.TakeWhile(change => change.LoggedByMs <= sinceMs).Count() - 1);
+        return new KeyHistory(head.Key, completeMs, changes[start..])
+        {
+            IsManual = policy.IsManual,
+            BeginsWithCreation = skipped + start == 0 && head.IsCreation(head.Items[0], first),
+        };
     }
 
     private RecordedChange ChangeOf(KeyHistoryHead head, KeyHistoryItem item)
@@ -116,11 +124,12 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         _bytes += item.Bytes;
         var reader = new WireReader(value);
         var stored = RecordedChange.DecodeStored(ref reader, withValue: !request.OmitsValues);
-        if (stored.Kind == RecordedChangeKind.Baseline) return stored with { LogMs = stored.TimeMs };
+        var clock = default(KeyHistoryNote).WithClockFrom(ref reader);
+        if (stored.Kind == RecordedChangeKind.Baseline)
+            return head.IsManual ? Dated(stored, clock.ClockMs) : stored with { LogMs = stored.TimeMs };
 
         // The revision of a merged write has the time at which its node acknowledged it.
         var isMerged = stored.Kind != RecordedChangeKind.Purge && stored.Revision.WallMs < stored.TimeMs;
-        var clock = default(KeyHistoryNote).WithClockFrom(ref reader);
         var shownMs = clock.ClockMs != 0 ? clock.ClockMs : isMerged ? stored.Revision.WallMs : stored.TimeMs;
         var (earliestMs, latestMs) = jumps.RangeOf(shownMs, clockMs);
 
@@ -141,6 +150,19 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         };
     }
 
-    /// <summary>Returns a time by which the log had certainly reached a log time.</summary>
-    private long Latest(long logMs) => Math.Max(logMs, jumps.RangeOf(logMs, clockMs).LatestMs);
+    /// <summary>Adds the doubt to a baseline of a manual history, which has only a log time.</summary>
+    /// <param name="mergedByMs">For a merged record, a log time after its merge. Otherwise 0.</param>
+    private RecordedChange Dated(RecordedChange baseline, long mergedByMs)
+    {
+        var latestMs = Latest(Math.Max(baseline.TimeMs, mergedByMs));
+        return baseline with { LogMs = baseline.TimeMs, Doubt = latestMs > baseline.TimeMs ? (baseline.TimeMs, latestMs) : null };
+    }
+
+    private bool IsShown(KeyHistoryHead head) => head.Form != HeadForm.Placeholder && _policies.Find(head.Key) is var policy
+        && !head.IsOrphanOf(policy) && (request.IncludesInherited || !head.IsInheritedBy(policy));
+
+    private long CompleteMsOf(HistoryPolicy policy) =>
+        Latest(policy.CompleteMsOf(request.Prefix.Span, isPrefix: request.Scope != HistoryScope.Key));
+
+    private long Latest(long logMs) => jumps.LatestOfLogTime(logMs, clockMs);
 }

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -10,6 +11,14 @@ namespace KvStore.Core.Node.KeyHistories.StateMachine;
 /// <summary>An entry that gives a partition the <see cref="HistoryPolicies"/> of a topology, unless it has those of a later one.</summary>
 internal sealed class KeyHistoryPolicyEntry : EntryHandler
 {
+    /// <summary>Returns the policies of a topology, as the partitions log them at its feature level.</summary>
+    public static HistoryPolicies WantedBy(Topology topology)
+    {
+        var lineage = topology.Level.Number >= FeatureLevel.HistoryLineage ? PolicyLineage.None : null;
+        var all = Array.ConvertAll(topology.Histories.All, policy => policy with { Lineage = lineage });
+        return new HistoryPolicies(all) { Version = topology.Version };
+    }
+
     /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
     public static byte[] Of(HistoryPolicies wanted)
     {
@@ -32,22 +41,9 @@ internal sealed class KeyHistoryPolicyEntry : EntryHandler
         store.Skip(entry.Payload.Length);
         var wanted = WantedIn(entry.Payload);
         if (wanted.Version <= current.Version) return true;
-        var (index, nowMs) = (entry.Version.Index.Value, entry.TimeMs);
-        KeyHistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, Continued) });
+        var succession = new PolicySuccession(current, wanted, entry.Version.Index.Value, entry.TimeMs);
+        KeyHistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, succession.Continue) });
         return true;
-
-        // Keys that had a history keep it under their new policy, which therefore reaches back no further than any of the old ones.
-        HistoryPolicy Continued(HistoryPolicy policy)
-        {
-            if (current.Version == 0 && policy.IsInitial) return policy;
-            if (current.Find(policy.Prefix.Span) is not { } around || around.IsManual != policy.IsManual)
-                return policy with { SinceIndex = index, CompleteMs = nowMs };
-            var replaced = current.All.Where(old => ReferenceEquals(wanted.Find(old.Prefix.Span), policy)).Append(around);
-
-            // The manual policy takes over no history from another one.
-            var completeMs = replaced.Max(old => old.IsManual == policy.IsManual ? old.CompleteMs : nowMs);
-            return policy with { SinceIndex = around.SinceIndex, CompleteMs = completeMs };
-        }
     }
 
     private static HistoryPolicies WantedIn(ReadOnlySpan<byte> payload)

@@ -51,12 +51,13 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var items = planned.Head?.Items.Count ?? 0;
         var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
         Records += 2 + dropped + (items * KeyHistoryHead.ItemBytes / BytesPerRecord);
-        if (continues && !planned.Policy!.IsManual) return;
-        var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom));
+        if (continues && !planned.Head!.IsManual) return;
+        var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom), out var last);
         _baselineRoom -= stored?.Value?.Length ?? 0;
         Records += (stored?.Value?.Length ?? 0) / BytesPerRecord;
         planned.Baseline = stored is { Lease: 0 } ? BaselineOf(stored, planned.Policy!) : null;
-        planned.StoredIndex = stored?.Revision.Version.Index.Value ?? 0;
+        if (planned.NoticesTombstones) planned.Last = last;
+        planned.StoredIndex = (planned.Last?.Revision ?? stored?.Revision)?.Version.Index.Value ?? 0;
     }
 
     /// <summary>Notes that the entry trims the history of a key.</summary>
@@ -108,6 +109,12 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             TimeMs = Math.Max(head.Items[^1].TimeMs, Math.Min(stored?.TimeMs ?? nowMs, nowMs)),
         };
 
+    /// <summary>Returns the log time until which a policy may have missed the changes of programs.</summary>
+    public static long GapEndOf(HistoryPolicy policy, long nowMs) =>
+        policy.IsManual ? nowMs : Math.Min(nowMs, policy.CompleteMs);
+
+    private static RecordedChange AbsenceSince(long timeMs) => new() { Kind = RecordedChangeKind.Baseline, TimeMs = timeMs };
+
     private static ReadOnlyMemory<byte>? ValueOf(byte[]? value) =>
         value is { Length: <= RecordedChange.MaxValueBytes } ? value : default(ReadOnlyMemory<byte>?);
 
@@ -129,29 +136,61 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, KeyHistoryNote note, uint number)
     {
         var (nowMs, policy) = (entry.TimeMs, planned.Policy!);
-        var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
+        var head = planned.IsPurged ? null : planned.History;
         var wasLive = head is null or { IsManual: true } ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
-        if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change) return;
+        if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change)
+        {
+            if (planned.NoticesTombstones && planned.Written is not null) CoverTombstone(store, entry, planned, number);
+            return;
+        }
 
+        // The time of a merged record may be too early, because its node may have started alone.
+        var doubt = planned.Last is { IsMerged: true } ? note with { ClockMs = nowMs, IsUnconfirmed = true } : default;
+        var replaced = planned.Baseline ?? (planned.AbsentSinceMs is > 0 and var sinceMs ? AbsenceSince(sinceMs) : null);
         _size = _size.With(planned.Head, -1);
         if (head is null)
         {
-            if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
-            if (policy.IsManual) number |= KeyHistoryHead.ManualFlag;
-            head = new KeyHistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
-            if (!planned.IsPurged && planned.Baseline is { } baseline)
-                Append(store, entry, head, policy, baseline, clock: default);
+            head = Begin(store, entry, planned, number);
+            head.CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMsOf(planned.Key);
+            if (!planned.IsPurged && replaced is not null) Append(store, entry, head, policy, replaced, doubt);
         }
-        else if (head.IsManual && head.IsOutdated(planned.StoredIndex, nowMs))
+        else if (head.IsManual && GapEndOf(policy, nowMs) is var endMs && head.IsOutdated(planned.StoredIndex, endMs))
         {
-            Append(store, entry, head, policy, GapOf(planned.Baseline, head, nowMs), clock: default);
+            Append(store, entry, head, policy, GapOf(replaced, head, endMs), doubt);
         }
 
+        if (head.IsManual && !policy.IsManual)
+            (head.Form, head.CompleteMs) = (HeadForm.Converted, Math.Max(head.CompleteMs, policy.CompleteMs));
         var needsClock = note.IsUnconfirmed || nowMs - note.ClockMs > MaxLogLeadMs;
         Append(store, entry, head, policy, change, needsClock ? note : default);
         head.LastIndex = entry.Version.Index.Value;
         head.LiveUntilMs = change.Found ? (long?)change.ExpiresAtMs ?? long.MaxValue : 0;
         Store(store, entry, head);
+    }
+
+    /// <summary>A manual delete of a missing key leaves a tombstone, which must not look like the deletion of a program.</summary>
+    private void CoverTombstone(IRecordWriter store, in CommittedEntry entry, Planned planned, uint number)
+    {
+        var head = planned.History;
+        if (head?.IsOutdated(planned.StoredIndex, entry.TimeMs) ?? planned.Last is { IsMerged: true }) return;
+        _size = _size.With(planned.Head, -1);
+        if (head is null)
+        {
+            head = Begin(store, entry, planned, number);
+            (head.Form, head.CompleteMs) = (HeadForm.Placeholder, planned.AbsentSinceMs);
+            Append(store, entry, head, planned.Policy!, AbsenceSince(entry.TimeMs), clock: default);
+        }
+
+        head.LastIndex = entry.Version.Index.Value;
+        Store(store, entry, head);
+    }
+
+    /// <summary>Returns an empty head, and drops the items of the one before.</summary>
+    private static KeyHistoryHead Begin(IRecordWriter store, in CommittedEntry entry, Planned planned, uint number)
+    {
+        if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
+        if (planned.Policy!.IsManual) number |= KeyHistoryHead.ManualFlag;
+        return new KeyHistoryHead(planned.Key, entry.Version.Index.Value, number);
     }
 
     /// <summary>Returns null if the history sees no change.</summary>
@@ -205,7 +244,8 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (excess == 0) return;
         var hasExpired = head.LiveUntilMs <= entry.TimeMs && !head.IsManual;
         var lastMs = Math.Max(head.Items[^1].TimeMs, hasExpired ? head.LiveUntilMs : 0);
-        var isForgotten = excess == head.Items.Count && !head.IsOrphanOf(policy) && lastMs > policy!.CompleteMs;
+        var isForgotten = excess == head.Items.Count && head.Form != HeadForm.Placeholder && !head.IsOrphanOf(policy)
+            && lastMs > policy!.CompleteMs;
 
         _size = _size.With(head, -1);
         Drop(store, entry, head, excess);
@@ -241,6 +281,19 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         /// <summary>The entry that wrote the stored record. 0 if there is none.</summary>
         public ulong StoredIndex { get; set; }
+
+        /// <summary>What the key's last write has left, even if it is dead. Only if it <see cref="NoticesTombstones"/>.</summary>
+        public RecordInfo? Last { get; set; }
+
+        public bool NoticesTombstones => policy is { IsManual: true } && policy.Lineage is not null;
+
+        /// <summary>The head, if the policy continues it.</summary>
+        public KeyHistoryHead? History => Head is { Form: not HeadForm.Placeholder } && !Head.IsOrphanOf(policy) ? Head : null;
+
+        /// <summary>For a key without a record: the time of its tombstone, or of its expired or leased record. 0 for none.</summary>
+        public long AbsentSinceMs => Last is not { } last ? 0
+            : Head is { Form: HeadForm.Placeholder } && Head.LastIndex == StoredIndex ? Head.CompleteMs
+            : last.Revision.Timestamp.WallMs;
 
         public (byte[]? Value, RecordInfo Info)? Written { get; set; }
 

@@ -13,10 +13,11 @@ internal static class ReturnedChanges
     {
         var (bytes, keys) = (0L, KeyHistoryHead.ItemKeys);
         var ofHead = new List<Item>();
+        var converted = ConvertedIn(system);
         byte[] headId = [];
         for (var records = system.Scan(keys.Start.Span, keys.End.Span, includeOverlay: false); records.MoveNext();)
         {
-            if (records.Info.IsTombstone || KeyHistoryHead.IsManualItem(records.Key)) continue;
+            if (records.Info.IsTombstone) continue;
             if (!records.Key[..^sizeof(ushort)].SequenceEqual(headId))
             {
                 bytes += BytesOf(ofHead);
@@ -24,6 +25,7 @@ internal static class ReturnedChanges
                 headId = records.Key[..^sizeof(ushort)].ToArray();
             }
 
+            if (KeyHistoryHead.IsManualItem(records.Key) && !converted.Contains(headId)) continue;
             var reader = new WireReader(records.Value);
             var change = RecordedChange.DecodeStored(ref reader, out var value, out var hasValue);
             ulong? hash = hasValue ? StableHash.Of(value, (long)(change.ExpiresAtMs ?? 0)) : null;
@@ -31,6 +33,22 @@ internal static class ReturnedChanges
         }
 
         return bytes + BytesOf(ofHead);
+    }
+
+    /// <summary>Returns the ids of the heads that are no longer manual, although their ids say so.</summary>
+    private static HashSet<ReadOnlyMemory<byte>> ConvertedIn(in ReadView system)
+    {
+        var ids = new HashSet<ReadOnlyMemory<byte>>(KeyComparer.Instance);
+        byte[] cursor = [];
+        do cursor = HeadScan.Step(system, [], cursor, Note);
+        while (cursor.Length > 0);
+        return ids;
+
+        bool Note(KeyHistoryHead head)
+        {
+            if (head.Form == HeadForm.Converted) ids.Add(head.KeyOf(slot: 0).AsMemory(..^sizeof(ushort)));
+            return true;
+        }
     }
 
     private static long BytesOf(List<Item> items)

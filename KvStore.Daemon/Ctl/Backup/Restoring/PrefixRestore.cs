@@ -24,6 +24,12 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
 {
     private BulkWriter? _writer;
 
+    /// <summary>The size of the keys and values that the plan puts.</summary>
+    private long _loadedBytes;
+
+    /// <summary>Null until the plan is complete.</summary>
+    public UndoOffer? Undo { get; private set; }
+
     /// <summary>Whether only the key that equals the prefix is restored.</summary>
     public bool IsOneKey { get; init; }
 
@@ -43,12 +49,21 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         var saved = Compare(plan);
         var deletions = plan.End(prunes: overwrites);
 
+        var manual = context.WritingAs(WriteOrigin.Manual("restore"));
+        var history = await HistoryCost.AskAsync(client, prefix, manual);
+        var isSmall = _loadedBytes <= UndoOffer.MaxLoadBytes;
+        Undo = new UndoOffer(manual, client.KnownTopology!, prefix, history.Reply, isSmall ? [.. plan.Keys] : null);
         var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null, Asks = asks };
-        await run.ConfirmAsync(isListed: false);
-        if (!run.IsPlan) await WriteAsync(plan, deletions);
-        var changes = new PlanDocument(run.IsPlan, plan.Counts, run.IsPlan ? plan.Changes : []) { Skipped = plan.Skipped };
+        await run.ConfirmAsync(Undo, isListed: false);
+        if (!run.IsPlan) await WriteAsync(plan, deletions, history.For(Undo), Undo);
+        var written = run.IsPlan ? 0 : plan.Counts.Written;
+        var changes = new PlanDocument(run.IsPlan, plan.Counts, run.IsPlan ? plan.Changes : [])
+        {
+            Skipped = plan.Skipped,
+            ChangeId = Undo.IdAfter(written),
+        };
         var result = new PrefixRestoreDocument(prefix, saved, changes, snapshot.End);
-        context.Print(result.Json(), result.Text());
+        context.Print(result.Json(), result.Text() + Undo.TextAfter(written));
         return run.End();
     }
 
@@ -60,7 +75,8 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         foreach (var put in Saved)
         {
             saved++;
-            if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) plan.Want(put, overwrites);
+            if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs)
+                _loadedBytes += plan.Want(put, overwrites) is null ? 0 : put.Key.Length + put.Value.Length;
 
             // The saved record has expired. Report that only if it should replace a record, or is the one requested
             // key.
@@ -71,13 +87,14 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         return saved > 0 ? saved : throw NotInSnapshot();
     }
 
-    private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions)
+    private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions, HistoryCost history, UndoOffer undo)
     {
+        await using var stamped = await undo.Context.ReconnectAsync(client);
         var changed = new ConcurrentQueue<byte[]>();
         await using var writer = new BulkWriter(
-            client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
+            stamped, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
         {
-            History = await HistoryCost.AskAsync(client, prefix, context),
+            History = history,
             OnConflict = changed.Enqueue,
         };
         _writer = writer;

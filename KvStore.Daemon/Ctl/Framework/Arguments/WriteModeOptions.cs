@@ -37,6 +37,8 @@ internal sealed class WriteModeOptions
 
     public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
+    public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal");
+
     public Option<bool> Quiet { get; } = new("--quiet", "-q") { Description = "print only errors" };
 
     public Option IfVersion => _ifVersion;

@@ -51,7 +51,7 @@ internal sealed class KeyHistoryTable
     private List<string[]> ColumnsOf(List<Row> rows, CtlStreams streams)
     {
         var isShort = streams.OutIsTerminal;
-        var timeText = isShort ? LocalTimes(rows, streams.Time) : DocumentWriter.MomentText;
+        var timeText = TimeFormatOf(rows.Select(row => row.Change.TimeMs), streams);
         List<string[]> columns = [Column("TIME", row => (row.Change.Doubt is null ? "" : "~") + timeText(row.Change.TimeMs))];
         if (!isShort || !HasKeys) columns.Add(Column("REVISION", row => row.Change.Revision.IsNone ? "" : row.Change.Revision.VersionText));
         columns.Add(Column("CHANGE", row => KeyChangeDocument.NameOf(row.Change.Kind) + (row.Change.MergedMs == 0 ? "" : " (merged)")));
@@ -63,11 +63,13 @@ internal sealed class KeyHistoryTable
         string[] Column(string heading, Func<Row, string> cell) => [heading, .. rows.Select(cell)];
     }
 
-    /// <summary>Returns a format that --to reads back. It has a date unless all changes are of today.</summary>
-    private static Func<long, string> LocalTimes(List<Row> rows, TimeProvider time)
+    /// <summary>Returns a format that --to reads back. On a terminal, it has a date unless all changes are of today.</summary>
+    public static Func<long, string> TimeFormatOf(IEnumerable<long> timesMs, CtlStreams streams)
     {
+        if (!streams.OutIsTerminal) return DocumentWriter.MomentText;
+        var time = streams.Time;
         var today = time.GetLocalNow().Date;
-        var format = rows.TrueForAll(row => Local(row.Change.TimeMs).Date == today) ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss";
+        var format = timesMs.All(timeMs => Local(timeMs).Date == today) ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss";
         return timeMs => Local(timeMs).ToString(format, CultureInfo.InvariantCulture);
 
         DateTimeOffset Local(long timeMs) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeMilliseconds(timeMs), time.LocalTimeZone);

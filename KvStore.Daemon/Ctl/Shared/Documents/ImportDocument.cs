@@ -1,4 +1,5 @@
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 
 namespace KvStore.Daemon.Ctl.Shared.Documents;
 
@@ -17,7 +18,10 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
         .Add("leased", Shape.Count, import => import.Leased,
             "keys skipped because they have a lease, in etcd or in the output of a scan")
         .Add("flags_dropped", Shape.Count, import => import.Flagged,
-            "records of Consul whose flags were not 0; kvd stores no flags");
+            "records of Consul whose flags were not 0; kvd stores no flags")
+        .Add("change_id", Shape.Text.OrNull(), import => import.ChangeId, CommandDocument.IdMeaning);
+
+    public string? ChangeId { get; init; }
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 

@@ -1,5 +1,7 @@
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
+using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Shared.Documents;
 
@@ -13,8 +15,11 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         .Add("key", Shape.Bytes, change => change.Key, "the key")
         .Add("diff", Shape.Text.OrNull(), change => change.Diff,
             "human-readable changed lines; null without --diff or a terminal")
-        .Add("changed_at", Shape.Moment.OrNull(), change => change.ChangedMs,
-            "time of the first change that a rollback undoes");
+        .Add("changed_at", Shape.Moment.OrNull(), change => change.Step?.ChangedMs,
+            "time of the first change that an undo or a rollback reverts")
+        .Add("authors", Shape.Texts, change => change.Step?.AuthorNames ?? [], "human-readable authors of those changes")
+        .Add("note", Shape.Text.OrNull(), change => change.Step?.Note,
+            "human-readable assumption on which a rollback's deletion rests");
 
     private static readonly Fields<SkippedKey> s_skipped = new Fields<SkippedKey>()
         .Add("key", Shape.Bytes, skipped => skipped.Key, "the key")
@@ -22,7 +27,7 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
 
     public static readonly Fields<PlanDocument> Fields = new Fields<PlanDocument>()
         .Add("plan", Shape.Flag, plan => plan.IsPlan, "whether this was a dry run")
-        .Add("changed", Shape.Flag, plan => plan.Counts.Added + plan.Counts.Replaced + plan.Counts.Deleted > 0,
+        .Add("changed", Shape.Flag, plan => plan.Counts.Written > 0,
             "whether a record was added, replaced or deleted; in a dry run, whether one would be")
         .Add("added", Shape.Count, plan => plan.Counts.Added, "wanted records that the cluster lacked")
         .Add("replaced", Shape.Count, plan => plan.Counts.Replaced, "records that had another value or expiry time")
@@ -33,12 +38,18 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
             "the changes in key order; a restore lists them only in a dry run")
         .Add("skipped", Shape.Count, plan => plan.Counts.Skipped,
             "keys that are left as they are, although they lack their wanted state; the exit status is then 10")
-        .Add("skipped_keys", s_skipped.List, plan => plan.Skipped, "the first 1,000 of them");
+        .Add("skipped_keys", s_skipped.List, plan => plan.Skipped, "the first 1,000 of them")
+        .Add("change_id", Shape.Text.OrNull(), plan => plan.ChangeId, CommandDocument.IdMeaning);
+
+    public string? ChangeId { get; init; }
+
+    /// <summary>Whether the text names the authors of each change, because they differ.</summary>
+    public bool NamesAuthors { get; init; }
 
     public IReadOnlyList<SkippedKey> Skipped { get; init; } = [];
 
     public string ChangesText => string.Concat(Changes.Select(change =>
-        $"{change.Line}\n{ValueDiff.Indented(change.Diff)}"));
+        $"{change.Line}\n{(NamesAuthors ? $"  by {Spoken.And(change.Step!.AuthorNames)}\n" : "")}{ValueDiff.Indented(change.Diff)}"));
 
     public string CountsText => (IsPlan ? "Nothing was changed.\n" : "") + HumanText.Wrap(
         $"{(IsPlan ? "Records that would be added" : "Records added")}: {HumanText.Count(Counts.Added)}, "
@@ -51,5 +62,5 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
     public DocumentWriter Json() => Fields.Json(Schema, this);
 
     public static string JsonSchema() => Fields.JsonSchema(
-        Schema, "The changes of a sync, an edit or a rollback, or the dry run of an import.");
+        Schema, "The changes of a sync, an edit, an undo or a rollback, or the dry run of an import.");
 }

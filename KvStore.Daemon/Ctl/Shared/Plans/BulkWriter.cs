@@ -67,8 +67,6 @@ internal sealed class BulkWriter(
     /// </summary>
     public bool IsSorted { get; init; }
 
-    public UndoHint? Undo { get; init; }
-
     /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
     public Action<byte[]>? OnConflict { get; init; }
 
@@ -201,8 +199,7 @@ internal sealed class BulkWriter(
         {
             try
             {
-                var result = await retry.RunAsync(_ => TryWriteAsync(batch), interrupted);
-                Undo?.Note(result);
+                await retry.RunAsync(_ => TryWriteAsync(batch), interrupted);
                 Interlocked.Add(ref _written, count);
                 return;
             }
@@ -237,7 +234,11 @@ internal sealed class BulkWriter(
     {
         var writes = new List<WriteOperation>(operations.Count);
         foreach (var view in operations)
-            writes.Add(new WriteOperation(view.Kind, view.Key.ToArray(), view.Value.ToArray(), Condition: view.Condition));
+        {
+            var write = new WriteOperation(view.Kind, view.Key.ToArray(), view.Value.ToArray(), Condition: view.Condition);
+            writes.Add(write with { ExpiresAtMs = view.ExpiryMs });
+        }
+
         var (holds, done) = (new List<bool>(writes.Count), 0);
         foreach (var some in writes.Chunk(ReadAtOnce))
         {
@@ -246,7 +247,9 @@ internal sealed class BulkWriter(
                 holds.Add(Holds(write.Condition, stored));
 
                 // After a lost reply, the condition fails because of this very write.
-                var isDone = write.Kind == WriteKind.Delete ? !stored.Found : stored.Found && stored.Value.Span.SequenceEqual(write.Value.Span);
+                var isDone = write.Kind == WriteKind.Delete ? !stored.Found
+                    : stored is { Found: true, Lease: 0 } && (stored.ExpiresAtMs ?? 0) == write.ExpiresAtMs
+                    && stored.Value.Span.SequenceEqual(write.Value.Span);
                 if (isDone) done++;
                 if (!holds[^1] && !isDone) OnConflict?.Invoke(write.Key.ToArray());
             }

@@ -31,6 +31,9 @@ internal sealed class HistoryCost(HistoryPolicies? policies)
         }
     }
 
+    /// <summary>Leaves out the manual policy if the command has turned out to be a bulk load.</summary>
+    public HistoryCost For(UndoOffer undo) => new(policies?.For(undo.Context.Settings.WriteOrigin.IsManual));
+
     /// <param name="oldBytes">The size of the key's value, if the writer knows it.</param>
     public int Of(ReadOnlySpan<byte> key, int oldBytes = RecordedChange.MaxValueBytes)
     {

@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -26,7 +26,6 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>By the key as Latin-1, which gives each byte a character of its own.</summary>
     private readonly Dictionary<string, Stored> _stored = [];
     private readonly Dictionary<string, Planned> _planned = [];
-    private readonly Dictionary<string, long?> _changedMs = [];
     private readonly List<SkippedKey> _skipped = [];
     private long _valueBytes;
     private long _diffBytes;
@@ -38,6 +37,13 @@ internal sealed class KeyPlan(PlanDetail detail)
 
     /// <summary>The stored keys that were not wanted so far.</summary>
     public IEnumerable<byte[]> OtherKeys => _stored.Keys.Select(Encoding.Latin1.GetBytes);
+
+    /// <summary>The keys that it writes.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Keys => _planned.Keys.Select(key => (ReadOnlyMemory<byte>)Encoding.Latin1.GetBytes(key));
+
+    /// <summary>The sizes of the records that it replaces or deletes.</summary>
+    public IEnumerable<(int KeyBytes, int ValueBytes)> Removed =>
+        _planned.Where(planned => planned.Value.Action != "add").Select(planned => (planned.Key.Length, planned.Value.OldBytes));
 
     public IReadOnlyList<SkippedKey> Skipped => _skipped;
 
@@ -70,9 +76,20 @@ internal sealed class KeyPlan(PlanDetail detail)
         if (read.Found) Add(new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs) { Lease = read.Lease });
     }
 
-    /// <summary>Returns the revision of a key that was read. It is none if the key is absent, and null if it has a lease.</summary>
-    public WireRevision? RevisionOf(ReadOnlySpan<byte> key) =>
-        _stored.GetValueOrDefault(Encoding.Latin1.GetString(key)) is { IsLeased: false } stored ? stored.Revision : null;
+    /// <summary>Lists a step that the planner of undos has compared already.</summary>
+    public void Add(UndoStep step)
+    {
+        if (step.Obstacle is { } obstacle) Report(new SkippedKey(step.Key, obstacle.Reason));
+        if (step.Write is not { } write)
+        {
+            if (step.CurrentBytes is not null) Counts = Counts with { Kept = Counts.Kept + 1 };
+            return;
+        }
+
+        Counts = Counts.With(step.Action, 1);
+        var stored = step.CurrentBytes is { } bytes ? new Stored { Value = step.CurrentValue, Bytes = bytes } : new Stored { Value = [] };
+        Note(step.Action, stored, write, step);
+    }
 
     /// <summary>Returns the write that a wanted record needs, or null. Call it once for each key.</summary>
     /// <param name="replaces">Whether a stored record that differs is replaced.</param>
@@ -87,7 +104,7 @@ internal sealed class KeyPlan(PlanDetail detail)
         if (stored.IsLeased && replaces)
         {
             Counts = Counts with { Kept = Counts.Kept + 1 };
-            Skip(put.Key.Span, $"'{KeyText.Display(put.Key.Span)}' has a lease, so it belongs to a running program");
+            Skip(put.Key.Span, Obstacle.Leased(put.Key).Reason);
             return null;
         }
 
@@ -102,11 +119,8 @@ internal sealed class KeyPlan(PlanDetail detail)
         return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
     }
 
-    /// <summary>Notes the <see cref="PlannedChange.ChangedMs"/> of a key.</summary>
-    public void Date(ReadOnlySpan<byte> key, long? changedMs) => _changedMs[Encoding.Latin1.GetString(key)] = changedMs;
-
     /// <summary>Whether a key that was read has a record without a lease, and was not wanted so far.</summary>
-    public bool Has(ReadOnlySpan<byte> key) => RevisionOf(key) is { IsNone: false };
+    public bool Has(ReadOnlySpan<byte> key) => _stored.TryGetValue(Encoding.Latin1.GetString(key), out var stored) && !stored.IsLeased;
 
     /// <summary>Leaves a key as it is, and withdraws its write if it has one.</summary>
     public void Keep(ReadOnlySpan<byte> key)
@@ -114,14 +128,7 @@ internal sealed class KeyPlan(PlanDetail detail)
         var name = Encoding.Latin1.GetString(key);
         var isPlanned = _planned.Remove(name, out var planned);
         if (!isPlanned && !_stored.Remove(name)) return;
-        Counts = planned.Action switch
-        {
-            "add" => Counts with { Added = Counts.Added - 1 },
-            "replace" => Counts with { Replaced = Counts.Replaced - 1 },
-            "delete" => Counts with { Deleted = Counts.Deleted - 1 },
-            _ => Counts,
-        };
-        Counts = Counts with { Kept = Counts.Kept + 1 };
+        Counts = Counts.With(planned.Action, -1) with { Kept = Counts.Kept + 1 };
     }
 
     /// <summary>As <see cref="Keep"/>, for a key that cannot get the wanted record. The command then does not succeed.</summary>
@@ -132,19 +139,17 @@ internal sealed class KeyPlan(PlanDetail detail)
     }
 
     /// <summary>Lists a key, or a prefix with unknown keys, as skipped.</summary>
-    public void Report(SkippedKey skipped)
+    private void Report(SkippedKey skipped)
     {
         Counts = Counts with { Skipped = Counts.Skipped + 1 };
         if (_skipped.Count < MaxSkipped) _skipped.Add(skipped);
     }
 
     /// <summary>Skips a key that a client has written since it was read.</summary>
-    public void SkipChanged(ReadOnlySpan<byte> key) => Skip(
-        key, $"'{KeyText.Display(key)}' has changed since it was compared: stop its writer, and repeat the command");
+    public void SkipChanged(ReadOnlySpan<byte> key) => Skip(key, Obstacle.ChangedMeanwhile(key.ToArray()).Reason);
 
     /// <summary>Skips a key whose wanted record has expired. To write that record would delete the present one.</summary>
-    public void SkipExpired(ReadOnlySpan<byte> key) =>
-        Skip(key, $"the old record of '{KeyText.Display(key)}' has expired by now, so it cannot return");
+    public void SkipExpired(ReadOnlySpan<byte> key) => Skip(key, Obstacle.Expired(key.ToArray()).Reason);
 
     /// <summary>Withdraws a planned put if its record has expired meanwhile, and returns whether it has.</summary>
     public bool WithdrawIfExpired(in WriteOperation write, ulong nowMs)
@@ -177,11 +182,8 @@ internal sealed class KeyPlan(PlanDetail detail)
         return deletions;
     }
 
-    private PlannedChange ChangeOf(string key, Planned planned) =>
-        new(planned.Action, Encoding.Latin1.GetBytes(key), planned.Diff)
-        {
-            ChangedMs = _changedMs.GetValueOrDefault(key),
-        };
+    private static PlannedChange ChangeOf(string key, Planned planned) =>
+        new(planned.Action, Encoding.Latin1.GetBytes(key), planned.Diff) { Step = planned.Step };
 
     private void Add(in ScanRecord record)
     {
@@ -195,17 +197,17 @@ internal sealed class KeyPlan(PlanDetail detail)
     private static bool HasSecret(in Stored stored, in WriteOperation write) =>
         SecretKeys.Matches(write.Key.Span) || SecretKeys.AreIn(write.Value.Span) || SecretKeys.AreIn(stored.Value);
 
-    private WriteOperation Note(string action, in Stored stored, in WriteOperation write)
+    private WriteOperation Note(string action, in Stored stored, in WriteOperation write, UndoStep? step = null)
     {
         var diff = detail < PlanDetail.MaskedValues ? null
             : detail == PlanDetail.MaskedValues && HasSecret(stored, write) ? SecretKeys.Mask
             : ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span);
         _diffBytes += 2L * (diff?.Length ?? 0);
-        _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff);
+        _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff, step);
         return write;
     }
 
-    private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff);
+    private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff, UndoStep? Step);
 
     /// <summary>The hash of a value is enough to compare it.</summary>
     private readonly record struct Stored(UInt128 ValueHash, int Bytes, ulong ExpiresAtMs, bool IsLeased, WireRevision Revision, byte[]? Value);

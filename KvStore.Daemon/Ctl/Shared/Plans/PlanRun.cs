@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -19,53 +20,43 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>Whether it only shows the plan.</summary>
     public required bool IsPlan { get; init; }
 
-    /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
+    /// <summary>Whether it asks on a terminal before it deletes keys, and after a warning.</summary>
     public required bool Asks { get; init; }
 
-    /// <summary>Whether a plan that is not atomic anyway goes on past a key that has changed.</summary>
-    public bool SkipsChanged { get; init; }
-
-    /// <summary>The keys that the plan skips already, because they have changed. An atomic plan fails instead.</summary>
-    public IReadOnlyList<ReadOnlyMemory<byte>> Changed { get; init; } = [];
-
-    /// <summary>What the user risks by interrupting a plan that skips changed keys.</summary>
-    public string? Risk { get; init; }
-
-    /// <summary>Whether it prints the rollback that undoes the plan, and warns if that would be incomplete.</summary>
-    public bool OffersUndo { get; init; }
+    /// <summary>
+    /// Set for an undo or a rollback. Unless that is atomic, it goes on past a key that changes, because the history
+    /// may be trimmed before the user can repeat the command.
+    /// </summary>
+    public UndoPlan? Undone { get; init; }
 
     /// <summary>Lists the changes, and writes them. By default, it stops at a key that has changed.</summary>
     /// <returns>The exit status.</returns>
     public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-        var cost = writes.Count > (OffersUndo ? 0 : 1) ? await HistoryCost.AskAsync(client, prefix, context) : HistoryCost.None;
-        var undo = new UndoHint(prefix, OffersUndo ? cost.Reply : null);
+        var cost = writes.Count > 0 ? await HistoryCost.AskAsync(client, prefix, context) : HistoryCost.None;
+        var undo = new UndoOffer(context, topology, prefix, cost.Reply, [.. plan.Keys]);
         var writer = WriterOf(writes);
-        var goesOn = SkipsChanged && !writer.IsAtomic;
-        if (!goesOn && Changed is [var changed, ..]) throw ConditionalBatches.Conflict(changed.Span);
-        if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
+        var goesOn = Undone is not null && !writer.IsAtomic;
 
         // A reader that leaves, such as head, must not end the command with a false success.
         var output = context.ToTheEnd();
-        if (!output.Settings.Json) output.Print(PlanDocument.Of(plan, IsPlan).ChangesText);
-        output.Flush();
-        if (goesOn && Risk is not null) context.Say($"kvctl: {Risk}");
-        var deleted = writes.FindAll(write => write.Kind == WriteKind.Delete);
-        var sizes = deleted.ConvertAll(write => (long)plan.OldBytesOf(write.Key.Span));
-        var bytes = sizes.Sum() + deleted.Sum(write => (long)write.Key.Length);
-        if (sizes.Count > 0 && undo.RiskOf(sizes.Count, bytes, sizes.Max(), topology.Members.Count) is { } loss)
-            context.Say($"kvctl: {loss}");
+        Show(writer.IsAtomic, output);
         try
         {
-            await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
+            await ConfirmAsync(undo, isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
             if (writes.RemoveAll(write => plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) > 0) writer = WriterOf(writes);
-            if (!IsPlan && !goesOn) await writer.RunAsync(client, undo, output.Interrupted);
-            else if (!IsPlan) await WriteAroundChangesAsync(writes, topology.PartitionCount, cost);
+            if (!IsPlan && writes.Count > 0)
+            {
+                await using var stamped = await undo.Context.ReconnectAsync(client);
+                if (goesOn) await WriteAroundChangesAsync(stamped, writes, topology.PartitionCount, cost);
+                else await writer.RunAsync(stamped, output.Interrupted);
+            }
         }
         catch (KvException failure) when (writer.HasWritten || _hasWritten)
         {
             output.Say("kvctl: only a part of the changes was made; --plan lists the rest");
+            undo.SayAfterFailure();
             return output.Fail(CtlError.Of(failure, isHalfDone: true));
         }
         catch (KvException failure) when (failure.Outcome != Outcome.Unknown)
@@ -74,31 +65,37 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
             throw;
         }
 
-        var result = PlanDocument.Of(plan, IsPlan);
-        output.Print(result.Json(), result.CountsText + undo.Text);
+        var written = IsPlan ? 0 : plan.Counts.Written;
+        var result = PlanDocument.Of(plan, IsPlan) with { ChangeId = undo.IdAfter(written) };
+        output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
         return End();
 
         ConditionalBatches WriterOf(List<WriteOperation> planned) =>
             new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
     }
 
-    /// <summary>Names the skipped keys, and asks if the plan deletes keys, or may be meant for another cluster.</summary>
+    /// <summary>Names the skipped keys, and warns. It then asks if the plan deletes keys, or may not be what the user meant.</summary>
     /// <param name="isListed">Whether the user sees the list of changes already.</param>
     /// <exception cref="UsageException">The answer is not yes.</exception>
-    public async Task ConfirmAsync(bool isListed)
+    public async Task ConfirmAsync(UndoOffer undo, bool isListed)
     {
         TellSkipped();
         var (added, replaced, deleted, _, _) = plan.Counts;
+        var loss = undo.WarningFor(
+            replaced + deleted, plan.Removed.Sum(old => (long)old.KeyBytes + old.ValueBytes),
+            plan.Removed.Select(old => old.ValueBytes).DefaultIfEmpty().Max());
+        var warnings = (Undone?.Doubts() ?? []).Append(loss).OfType<string>().ToList();
+        foreach (var warning in warnings) context.Say($"kvctl: {warning}");
         if (IsPlan || !Confirmation.CanAsk(context)) return;
-        if (Asks && deleted > 0)
+        if (Asks && (deleted > 0 || warnings.Count > 0))
         {
-            var deletions = isListed ? [] : plan.Changes.Where(change => change.Action == "delete");
-            foreach (var change in deletions.Take(NamedKeys)) context.Say(change.Line);
-            var more = !isListed && deleted > NamedKeys ? "; --plan lists all" : "";
+            var named = isListed ? [] : plan.Changes.Where(change => change.Action == (deleted > 0 ? "delete" : "replace")).ToList();
+            foreach (var change in named.Take(NamedKeys)) context.Say(change.Line);
+            var more = named.Count > NamedKeys ? "; --plan lists all" : "";
             await Confirmation.AskAsync(context, $"Keys to add: {added}, to replace: {replaced}. Keys to delete: {deleted}{more}. Continue?");
         }
 
-        if (added + replaced + deleted > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
+        if (plan.Counts.Written > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
     }
 
     /// <summary>Returns the exit status after all writes.</summary>
@@ -111,11 +108,24 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         return ExitCode.Partial;
     }
 
-    private async Task WriteAroundChangesAsync(List<WriteOperation> writes, int partitions, HistoryCost cost)
+    /// <exception cref="KvException">A key of an atomic rollback has changed while it was planned.</exception>
+    private void Show(bool isAtomic, CtlContext output)
+    {
+        var raced = Undone is { Command: null } ? Undone.Steps.Find(step => step.Obstacle?.Kind == ObstacleKind.Changed) : null;
+        if (isAtomic && raced is not null) throw ConditionalBatches.Conflict(raced.Key.Span);
+        foreach (var note in Undone?.Notes() ?? []) context.Say($"kvctl: {note}");
+        if (!isAtomic) context.Say($"kvctl: {BatchSplit.NotAtomic}");
+        if (!output.Settings.Json)
+            output.Print((PlanDocument.Of(plan, IsPlan) with { NamesAuthors = Undone?.Authors.Count > 1 }).ChangesText);
+        output.Flush();
+        if (!isAtomic && Undone?.RiskOfInterruption() is { } risk) context.Say($"kvctl: {risk}");
+    }
+
+    private async Task WriteAroundChangesAsync(KvClient stamped, List<WriteOperation> writes, int partitions, HistoryCost cost)
     {
         var changed = new ConcurrentQueue<byte[]>();
         await using var writer = new BulkWriter(
-            client, partitions, WriteMode.Strong, keepsExisting: false, context.Retry, context.Interrupted)
+            stamped, partitions, WriteMode.Strong, keepsExisting: false, context.Retry, context.Interrupted)
         {
             History = cost,
             OnConflict = changed.Enqueue,

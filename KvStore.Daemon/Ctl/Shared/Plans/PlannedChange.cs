@@ -1,4 +1,5 @@
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
 
@@ -13,7 +14,18 @@ internal enum PlanDetail
     Values,
 }
 
-internal readonly record struct PlanCounts(long Added, long Replaced, long Deleted, long Kept, long Skipped = 0);
+internal readonly record struct PlanCounts(long Added, long Replaced, long Deleted, long Kept, long Skipped = 0)
+{
+    public long Written => Added + Replaced + Deleted;
+
+    public PlanCounts With(string? action, int more) => action switch
+    {
+        "add" => this with { Added = Added + more },
+        "replace" => this with { Replaced = Replaced + more },
+        "delete" => this with { Deleted = Deleted + more },
+        _ => this,
+    };
+}
 
 /// <summary>A key that is left as it is, although it does not have the wanted record.</summary>
 /// <param name="Reason">A sentence that names the key.</param>
@@ -23,9 +35,10 @@ internal sealed record SkippedKey(ReadOnlyMemory<byte> Key, string Reason);
 /// <param name="Diff">From <see cref="ValueDiff"/>. Null if values are not shown.</param>
 internal sealed record PlannedChange(string Action, ReadOnlyMemory<byte> Key, string? Diff)
 {
-    /// <summary>For a rollback: the recorded time of the first change that it undoes.</summary>
-    public long? ChangedMs { get; init; }
+    /// <summary>Only in an undo or a rollback.</summary>
+    public UndoStep? Step { get; init; }
 
     public string Line => $"{Action,-8}{KeyText.Display(Key.Span)}"
-        + (ChangedMs is { } timeMs ? $"  (changed {DocumentWriter.MomentText(timeMs)})" : "");
+        + (Step?.ChangedMs is { } timeMs ? $"  (changed {DocumentWriter.MomentText(timeMs)})" : "")
+        + (Step?.Note is { } note ? $"\n  {note}" : "");
 }

@@ -100,7 +100,7 @@ internal sealed class SyncAndEditTests
 
         var writer = new ConditionalBatches([Want("added"), Want("replaced"), .. plan.End(prunes: true)], partitions: 16);
         await _client.PutAsync(Prefix + changed, "theirs");
-        (await Should.ThrowAsync<KvException>(() => writer.RunAsync(_client, undo: null, default))).Message.ShouldContain($"{changed}' has changed");
+        (await Should.ThrowAsync<KvException>(() => writer.RunAsync(_client, default))).Message.ShouldContain($"{changed}' has changed");
         (await StoredAsync()).Select(record => record.ValueText).Distinct().ShouldBe(["old", "theirs"], ignoreOrder: true);
 
         WriteOperation Want(string name) => plan.Want(WriteOperation.Put(Prefix + name, "mine"))!.Value;

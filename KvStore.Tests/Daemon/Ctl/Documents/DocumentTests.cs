@@ -15,6 +15,7 @@ using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Ctl.Tool;
 using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -171,6 +172,8 @@ public sealed class DocumentTests
             Revision = new WireRevision(7, 318, (ulong)Samples.WallMs << 16, 2),
             By = new Author(AuthorKind.Token, "deploy", "10.0.0.7"),
         }),
+        ["command"] = () => CommandDocument.Json(SampleUndo().Command!),
+        ["undo-plan"] = () => new UndoPlanDocument(SampleUndo(), 16) { Stamp = new ChangeStamp("80e1c6b2d95f", 1) }.Json(),
         ["snapshot-chain"] = () => new ChainDocument("/b/all.snapshot", Head.ClusterId, 12_345, [Samples.WallMs, Samples.WallMs + 60_000], null).Json(),
         ["restore"] = (Restored with { Tokens = ["shop"] }).Json,
         ["snapshot-copy"] = new CopyDocument(2, 12_345, ["kvd-20261128T040000Z.snapshot"], []).Json,
@@ -381,5 +384,16 @@ public sealed class DocumentTests
     private static string Print(DocumentWriter document)
     {
         using (document) return Encoding.UTF8.GetString(document.Finish().Span);
+    }
+
+    private static UndoPlan SampleUndo()
+    {
+        var old = new RecordedChange { Kind = RecordedChangeKind.Baseline, Found = true, Value = "1"u8.ToArray() };
+        var deletion = new RecordedChange { Kind = RecordedChangeKind.Delete, TimeMs = Samples.WallMs, By = new(AuthorKind.Token, "deploy", "10.0.0.7") };
+        var history = new KeyHistory("a/k"u8.ToArray(), 0, [old, deletion]);
+        var plan = new UndoPlan(16) { Command = new RecordedCommand(new ChangeStamp("3f9c21d07ab4", 1), history.Key, deletion) };
+        plan.Command.Add(history.Key, deletion);
+        plan.Steps.Add(UndoStep.Of(history, Verdict.Before(history, 1), end: 2, current: default, conflict: null, Samples.WallMs));
+        return plan;
     }
 }

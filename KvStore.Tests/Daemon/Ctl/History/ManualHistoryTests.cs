@@ -12,15 +12,16 @@ namespace KvStore.Tests.Daemon.Ctl.History;
 internal sealed class ManualHistoryTests
 {
     [Test]
-    public async Task A_deleted_prefix_returns_by_the_printed_command_and_keys_of_programs_stay()
+    public async Task A_deleted_prefix_returns_by_a_rollback_and_keys_of_programs_stay()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         foreach (var name in "abc") scene.Put($"shop/{name}", "old");
-        var deletion = await scene.RunAsync("delete", "--prefix", "shop/");
+        var time = scene.Mark();
+        await scene.RunAsync("delete", "--prefix", "shop/");
         scene.Put("shop/b", "program");
         scene.Put("shop/d", "program");
 
-        var run = await scene.RunAsync(UndoOf(deletion));
+        var run = await scene.RunAsync("rollback", "--prefix", "shop/", "--to", time);
 
         run.Code.ShouldBe(10, run.Error);
         run.Error.ShouldContain("a program has written 'shop/b' since");
@@ -28,12 +29,12 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
-    public async Task A_sync_into_the_wrong_prefix_has_its_message_and_prints_its_rollback()
+    public async Task A_sync_into_the_wrong_prefix_has_its_message_and_prints_its_undo()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         scene.Put("{shop}/kept", "old");
         scene.Wait(100);
-        var sync = await scene.RunAsync("sync", WriteFile(scene, "WRONG=1"), "{shop}/", "--prune", "--message", "commit 1a2b");
+        var sync = await scene.RunAsync("sync", scene.FileWith("WRONG=1"), "{shop}/", "--prune", "--message", "commit 1a2b");
 
         (await scene.RunAsync("history", "show", "--prefix", "{shop}/")).Out.ShouldContain("operator (admin) from kvctl: commit 1a2b");
         (await scene.RunAsync(UndoOf(sync))).Code.ShouldBe(0);
@@ -43,7 +44,7 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task The_printed_undo_has_no_backslash_which_fish_would_read_as_an_escape()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         foreach (var prefix in (string[])[@"dom\\x/", @"dom\", "it's/", "a\u202e/"])
         {
             scene.Put($"{prefix}k", "old");
@@ -57,7 +58,7 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task A_second_rollback_says_that_it_undoes_the_first()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         scene.Enable("all/");
         foreach (var (key, values) in ((string, string)[])[("k", "bad good bad"), ("all/k", "good bad"), ("new", "bad")])
         {
@@ -72,10 +73,10 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task An_import_of_a_small_file_is_undone()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         scene.Put("{shop}/A", "old");
         var time = scene.Mark();
-        await scene.RunAsync("import", WriteFile(scene, "A=wrong\nB=wrong"), "--format", "env", "--prefix", "{shop}/");
+        await scene.RunAsync("import", scene.FileWith("A=wrong\nB=wrong"), "--format", "env", "--prefix", "{shop}/");
 
         (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", time)).Code.ShouldBe(0);
         (scene.ValueOf("{shop}/A"), scene.ValueOf("{shop}/B")).ShouldBe(("old", null));
@@ -86,7 +87,7 @@ internal sealed class ManualHistoryTests
     [TestCase("A=1\nDB_PASSWORD=hunter2")]
     public async Task A_terminal_masks_a_secret_under_any_key(string secret)
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         await scene.RunAsync("put", "k", secret);
         await scene.RunAsync("put", "k", "new");
         foreach (var words in (string[][])[["history", "show", "k", "--diff"], ["rollback", "k", "--plan"]])
@@ -100,7 +101,7 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task A_gap_is_shown_and_no_read_guesses_within_it()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         await scene.RunAsync("put", "k", "first");
         var inGap = scene.Mark();
         scene.Put("k", "program");
@@ -109,7 +110,7 @@ internal sealed class ManualHistoryTests
 
         var changes = (await scene.RunAsync("history", "show", "k", "--json")).Documents;
         changes.Select(change => change.GetProperty("by").GetString()).ShouldBe(
-            ["operator (admin) from kvctl", "a program (not recorded)", "operator (admin) from kvctl"]);
+            ["operator (admin) from kvctl", "unknown (not recorded)", "operator (admin) from kvctl"]);
         (await scene.RunAsync("get", "k", "--at", inGap)).Code.ShouldBe(5);
         (await scene.RunAsync("get", "k", "--at", afterGap)).Out.Trim().ShouldBe("program");
         (await scene.RunAsync("rollback", "k", "--to", changes[2].GetProperty("version").GetString()!)).Code.ShouldBe(5);
@@ -120,11 +121,11 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task Programs_large_imports_and_counters_leave_no_history_and_old_clients_see_no_policy()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         var time = scene.Mark();
         scene.Put("k", "program");
         await scene.RunAsync("add", "n");
-        await scene.Gateway.RunAsync(isTerminal: false, "import", WriteFile(scene, """{"key":"i","value":"v"}""" + new string('\n', 300_000)));
+        await scene.Gateway.RunAsync(isTerminal: false, "import", scene.FileWith("""{"key":"i","value":"v"}""" + new string('\n', 300_000)));
         scene.ValueOf("i").ShouldBe("v");
         (await BytesAsync(scene)).ShouldBe(0);
         (await scene.RunAsync("rollback", "k")).Code.ShouldBe(2);
@@ -138,12 +139,13 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
-    public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values()
+    public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values([Values(4, 5)] byte level)
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = level });
         await scene.RunAsync("put", "shop/k", "one");
         await scene.RunAsync("put", "shop/k", "two");
-        (await scene.RunAsync("history", "enable", "shop/")).Error.ShouldContain("deletes past values such as those of 'shop/k'");
+        (await scene.RunAsync("history", "enable", "shop/")).Error
+            .ShouldMatch(level == 4 ? "deletes past values such as those of 'shop/k'.*finalize-upgrade" : "^$");
         scene.Put("shop/k", "three");
         (await scene.RunAsync("rollback", "shop/k")).Code.ShouldBe(0);
         scene.ValueOf("shop/k").ShouldBe("two");
@@ -181,15 +183,15 @@ internal sealed class ManualHistoryTests
     [Test]
     public async Task A_deletion_that_the_history_cannot_keep_says_so_first()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         scene.Put("big/k", new string('v', RecordedChange.MaxValueBytes + 1));
-        (await scene.RunAsync("delete", "--prefix", "big/")).Error.ShouldContain("only a backup can bring all deleted keys back");
+        (await scene.RunAsync("delete", "--prefix", "big/")).Error.ShouldContain("only a backup can bring all old values back");
     }
 
     [Test]
     public async Task A_terminal_masks_secrets_and_a_purge_of_the_prefix_drops_them()
     {
-        await using var scene = Scene();
+        await using var scene = UndoScene.Manual();
         foreach (var key in new[] { "app/DB_PASSWORD", "app/env/DB_PASSWORD" })
         {
             scene.Put(key, "hunter2");
@@ -216,22 +218,7 @@ internal sealed class ManualHistoryTests
     public void A_key_looks_like_a_secret_by_its_name(string key, bool isSecret) =>
         SecretKeys.Matches(System.Text.Encoding.UTF8.GetBytes(key)).ShouldBe(isSecret);
 
-    private static UndoScene Scene()
-    {
-        var scene = new UndoScene(prefix: "");
-        scene.EnableManual();
-        return scene;
-    }
-
-    private static string[] UndoOf(CtlRun run) =>
-        run.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", "", StringComparison.Ordinal).Split(' ');
-
-    private static string WriteFile(UndoScene scene, string text)
-    {
-        var path = Path.Combine(scene.Folder, "source");
-        File.WriteAllText(path, text);
-        return path;
-    }
+    private static string[] UndoOf(CtlRun run) => UndoScene.UndoOf(run.Out);
 
     private static async Task<long> BytesAsync(UndoScene scene) =>
         long.Parse((await scene.RunAsync("history", "list", "--json")).Documents.Single().GetProperty("bytes").GetString()!);

@@ -23,7 +23,7 @@ internal sealed class SourceInputTests
     private string _prefix = null!;
 
     [OneTimeSetUp]
-    public void Start() => _scene = new UndoScene(prefix: "");
+    public void Start() => _scene = UndoScene.Manual();
 
     [SetUp]
     public void Create()

@@ -20,7 +20,9 @@ internal sealed class UndoModelTests
 
     [Test]
     [Slow]
-    public void A_rollback_of_manual_changes_leaves_every_later_write_of_a_program() => _ = SeededRuns.Check(
-        nameof(ManualUndoRun), defaultSeeds: 20, (seed, count) => ManualUndoRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
-        "undone keys", "skipped keys", "manual merges", "merges of programs", "crashes", "concurrent writes");
+    public void No_undo_and_no_rollback_writes_a_wrong_record_or_claims_a_false_success() => _ = SeededRuns.Check(
+        nameof(No_undo_and_no_rollback_writes_a_wrong_record_or_claims_a_false_success), defaultSeeds: 40,
+        (seed, count) => OracleRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
+        "undo done", "undo refused", "undo done after a jump", "rollback done", "rollback refused", "rollback partial",
+        "late commands", "merges of programs", "crashes", "races", "interruptions", "ageing", "nested policies");
 }

@@ -94,9 +94,9 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         var (atMs, marked) = _marks[^random.Next(1, Math.Min(4, _marks.Count) + 1)];
         var wanted = marked.Where(pair => !pair.Value.IsLeased && pair.Key.StartsWith(prefix, StringComparison.Ordinal)).ToDictionary();
 
-        // Bulk loads are no manual changes. ManualUndoRun mixes both kinds.
+        // Under the manual policy, all writes here are manual. OracleRun mixes both kinds.
         string[] names = ["rollback", "rollback", "rollback", "sync", "restore", "import"];
-        var name = names[random.Next(scene.WritesManually ? 4 : names.Length)];
+        var name = names[random.Next(names.Length)];
         if (name == "sync") wanted = wanted.ToDictionary(pair => pair.Key, pair => new Record(pair.Value.Value));
         var (isAge, skips) = (random.Next(3) == 0, random.Next(3) == 0);
         var words = WordsOf(name, wanted);

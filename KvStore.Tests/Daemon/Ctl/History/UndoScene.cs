@@ -3,6 +3,8 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
@@ -35,10 +37,46 @@ internal sealed class UndoScene : IAsyncDisposable
     /// <summary>Whether <see cref="Write"/> and <see cref="MergeLate"/> make manual changes.</summary>
     public bool WritesManually { get; set; }
 
+    /// <summary>The stamp of those manual changes.</summary>
+    public ChangeStamp? Stamp { get; set; }
+
     public string Folder { get; } = Directory.CreateTempSubdirectory("kvd-undo-").FullName;
 
     /// <summary>The time by which records expire.</summary>
     public ulong LogMs => Cluster.Running.Max(node => node.TimeMs);
+
+    public KeyHistoryReader Histories => new(Cluster[1].Topology.Level, Cluster.Topology.PartitionCount, request =>
+        Task.FromResult(KeyHistoryReply.Decode(Cluster.BodyOf(Cluster.Send(1, FrameType.KeyHistory, request.Encode)))))
+    {
+        IncludesManual = true,
+    };
+
+    /// <summary>Returns a cluster with only the policy that a bootstrap gives it.</summary>
+    public static UndoScene Manual(NodeOptions? options = null)
+    {
+        var scene = new UndoScene(prefix: "", options: options);
+        scene.EnableManual();
+        return scene;
+    }
+
+    /// <summary>Returns the words of the undo that a command has printed.</summary>
+    public static string[] UndoOf(string output) =>
+        output.Split("To undo: kvctl ")[1].Trim().Replace("'", "", StringComparison.Ordinal).Split(' ');
+
+    public UndoPlanner Planner(bool skipsIncomplete = false) => new(
+        Histories, keys => Task.FromResult<IReadOnlyList<ReadResult>>([.. keys.Select(key => Read(Encoding.UTF8.GetString(key.Span)))]),
+        (long)LogMs)
+    {
+        SkipsIncomplete = skipsIncomplete,
+    };
+
+    /// <summary>Returns the path of a file with a text.</summary>
+    public string FileWith(string text)
+    {
+        var path = Path.Combine(Folder, "source");
+        File.WriteAllText(path, text);
+        return path;
+    }
 
     public void Enable(string prefix)
     {
@@ -58,7 +96,7 @@ internal sealed class UndoScene : IAsyncDisposable
     {
         var body = new ByteBuffer();
         WriteRequest.Encode(body, mode, operations);
-        var author = new Author(AuthorKind.Token, "person", "host") { WriteOrigin = WriteOrigin.Manual() };
+        var author = new Author(AuthorKind.Token, "person", "host") { WriteOrigin = WriteOrigin.Manual() with { Stamp = Stamp } };
         return Cluster.Send(node, FrameType.Write, body.Written.ToArray(), author: author);
     }
 

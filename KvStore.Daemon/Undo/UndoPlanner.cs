@@ -1,0 +1,186 @@
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Undo;
+
+/// <summary>
+/// Plans the undo of a command, and the rollback of a key or a prefix. It only reads. Each method throws a
+/// <see cref="KvException"/> if the plan must not be written.
+/// </summary>
+/// <param name="read">Reads the present records of some keys from a quorum.</param>
+/// <param name="nowMs">The time by which records expire.</param>
+internal sealed class UndoPlanner(
+    KeyHistoryReader histories, Func<ReadOnlyMemory<byte>[], Task<IReadOnlyList<ReadResult>>> read, long nowMs)
+{
+    /// <summary>Each of the records that are read together may have 16 MiB.</summary>
+    private const int AtOnce = 32;
+
+    /// <summary>Whether a plan leaves out the keys that it cannot restore. Otherwise it is refused.</summary>
+    public bool SkipsIncomplete { get; init; }
+
+    /// <summary>Gets the size of what the planner keeps from a scan without values. It may throw.</summary>
+    public Action<int>? Reserve { get; init; }
+
+    /// <summary>Returns the newest commands that have changed keys under a prefix.</summary>
+    public async Task<List<RecordedCommand>> ListAsync(byte[] prefix)
+    {
+        Reserve?.Invoke(CommandList.Bytes);
+        var commands = new CommandList();
+        await foreach (var (_, page) in histories.PagesAsync(new(HistoryScope.Prefix, prefix) { OmitsValues = true }))
+            foreach (var history in page.Keys) commands.Add(history.Key, history.Changes);
+        return commands.NewestFirst;
+    }
+
+    /// <param name="prefix">Where it looks for the command's keys.</param>
+    public async Task<UndoPlan> UndoAsync(string id, byte[] prefix)
+    {
+        var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
+        var keys = new List<(ReadOnlyMemory<byte> Key, long SinceMs)>();
+        await foreach (var page in ScanAsync(new(HistoryScope.Prefix, prefix) { OmitsValues = true }, plan))
+        {
+            foreach (var history in page.Keys)
+            {
+                var changes = history.Changes.Where(change => change.By.Stamp?.Id == id).ToList();
+                if (changes.Count == 0) continue;
+                Reserve?.Invoke(history.Key.Length);
+                commands.Add(history.Key, changes);
+                keys.Add((history.Key, changes.Min(change => Math.Min(change.LogMs, change.EarliestMs)) - 1));
+            }
+        }
+
+        var command = plan.Command = Refusals.OnlyOf(commands.NewestFirst, id, prefix);
+        if (command.Found < command.Stamp.Keys)
+            plan.Steps.Add(new UndoStep(prefix) { Obstacle = Refusals.Lacking(command, prefix) });
+        RequireComplete(plan, _ => true, "undoes the keys that were found");
+        foreach (var some in keys.Chunk(AtOnce))
+        {
+            var found = await Task.WhenAll(some.Select(key => histories.ReadAsync(key.Key, Math.Max(0, key.SinceMs))));
+            await AddAsync(plan, found, (history, current) => UndoOf(history, command, current));
+        }
+
+        RequireComplete(plan, _ => true, plan.Written.Any() ? "undoes the other keys" : null);
+        return plan;
+    }
+
+    public async Task<UndoPlan> RollBackAsync(byte[] prefix, HistoryPoint point)
+    {
+        var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
+        var (shortest, hasChanges) = (default(HistoryPolicy), false);
+        await foreach (var page in ScanAsync(new(HistoryScope.Prefix, prefix) { SinceMs = point.TimeMs }, plan))
+        {
+            if (page.Policies.Find(prefix) is null) throw Refusals.NotCovered(prefix);
+            shortest = page.Policies.All.Append(shortest).MaxBy(policy => policy?.CompleteMs ?? -1);
+            hasChanges |= page.Keys.Count > 0;
+            foreach (var history in page.Keys) commands.Add(history.Key, ChangesAfter(history, point));
+            foreach (var some in page.Keys.Chunk(AtOnce))
+                await AddAsync(plan, some, (history, current) => RollbackOf(history, point, current));
+        }
+
+        // A key whose whole history was dropped leaves no trace but the time of its policy.
+        if (shortest?.CompleteMs > point.TimeMs)
+        {
+            var name = shortest.Prefix.Length > prefix.Length ? shortest.Prefix : prefix;
+            var tooOld = Obstacle.TooOld(name, shortest.CompleteMs);
+            if (plan.Steps.TrueForAll(step => step.Obstacle is not null)) throw Refusals.Of(tooOld, commands);
+            plan.Steps.Insert(0, new UndoStep(name) { Obstacle = tooOld with { Reason = $"{tooOld.Reason}, and may lack keys" } });
+        }
+
+        if (plan.Policies.HasManual && !hasChanges) throw Refusals.NothingRecorded(prefix);
+        RequireComplete(plan, obstacle => obstacle.IsInHistory, "rolls back the other keys", commands);
+        return plan;
+    }
+
+    /// <param name="point">Null undoes the last change.</param>
+    public async Task<UndoPlan> RollBackAsync(KeyHistory history, HistoryPoint? point)
+    {
+        if (history is { IsManual: true, Changes: [] or [{ Kind: RecordedChangeKind.Baseline }] })
+            throw Refusals.NothingRecorded(history);
+        var past = TargetOf(history, point);
+        var obstacle = past.Record?.IsLiveAt(nowMs) == false ? Obstacle.Expired(history.Key, past.Record) : past.Obstacle;
+        var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
+        if (point is { Version: null }) commands.Add(history.Key, ChangesAfter(history, point));
+        if (obstacle is not null) throw Refusals.Of(obstacle, commands);
+        await AddAsync(plan, [history], (_, current) => RollbackOf(history, point, current));
+        return plan.Steps is [{ Obstacle: { IsInHistory: true } unknown }] ? throw unknown.Refusal() : plan;
+    }
+
+    private UndoStep UndoOf(KeyHistory history, RecordedCommand command, ReadResult current)
+    {
+        var changes = history.Changes.ToList();
+        var last = changes.FindLastIndex(IsOwn);
+        if (last < 0) return new UndoStep(history.Key) { Obstacle = Obstacle.NoPredecessor(history.Key) };
+
+        // A command that repeats a write after a lost reply changes the key twice.
+        var first = changes.FindLastIndex(last, change => !IsOwn(change)) + 1;
+        var later = last < changes.Count - 1 && changes[^1].Kind != RecordedChangeKind.Baseline ? changes[^1] : null;
+        var conflict = UndoStep.Matches(current, changes[last], nowMs) ? null : Obstacle.ChangedSince(history.Key, later);
+        return UndoStep.Of(history, Verdict.Before(history, first), last + 1, current, conflict, nowMs);
+
+        bool IsOwn(RecordedChange change) => change.By.Stamp == command.Stamp && change.By.TokenName == command.By.TokenName;
+    }
+
+    /// <summary>Returns null for a key that has not changed since the point.</summary>
+    private UndoStep? RollbackOf(KeyHistory history, HistoryPoint? point, ReadResult current)
+    {
+        var past = TargetOf(history, point);
+        if (past.Obstacle is not null) return new UndoStep(history.Key) { Obstacle = past.Obstacle };
+        if (past.Next == history.Changes.Count) return null;
+        var newest = history.Changes[^1];
+        var isAsRead = current.Found ? current.Revision == newest.Revision : !newest.Found || newest.ExpiresAtMs is not null;
+        var conflict = isAsRead ? null : Obstacle.ChangedMeanwhile(history.Key);
+        return UndoStep.Of(history, past, history.Changes.Count, current, conflict, nowMs);
+    }
+
+    /// <summary>Returns the record that a rollback wants. It never replaces a write that the history lacks.</summary>
+    private Verdict TargetOf(KeyHistory history, HistoryPoint? point)
+    {
+        var count = history.Changes.Count;
+        if (point is null && count == 0) return Verdict.Of(Obstacle.NoChange(history));
+        var gap = history.Changes.ToList().FindLastIndex(change => change.Kind == RecordedChangeKind.Baseline);
+        var past = point is null ? Verdict.Before(history, count - 1) : Verdict.At(history, point, nowMs);
+        var endsWithGap = gap > 0 && gap == count - 1 && (history.IsManual || point is null);
+        var skipsGap = history.IsManual && point?.Version is not null && past.Obstacle is null
+            && Enumerable.Range(past.Next, count - past.Next).Any(position => ShowsProgram(history, position));
+        return endsWithGap || skipsGap ? Verdict.Of(Obstacle.WrittenByProgram(history.Key)) : past;
+    }
+
+    /// <summary>A gap between two absences may be no more than a repeated deletion.</summary>
+    private static bool ShowsProgram(KeyHistory history, int position) =>
+        history.Changes[position] is { Kind: RecordedChangeKind.Baseline } gap
+        && (gap.Found || history.Changes[position - 1].IsLiveAt(gap.TimeMs));
+
+    private async IAsyncEnumerable<KeyHistoryReply> ScanAsync(KeyHistoryRequest request, UndoPlan plan)
+    {
+        await foreach (var (_, page) in histories.PagesAsync(request))
+        {
+            if (page.Policies.Version >= plan.Policies.Version) plan.Policies = page.Policies;
+            if (page.Keys is [var any, ..]) plan.Rooms[KeyPartition.Of(any.Key.Span, histories.Partitions)] = page.Room;
+            yield return page;
+        }
+    }
+
+    private async Task AddAsync(UndoPlan plan, KeyHistory[] keys, Func<KeyHistory, ReadResult, UndoStep?> stepOf)
+    {
+        foreach (var (history, current) in keys.Zip(await read(Array.ConvertAll(keys, history => history.Key))))
+        {
+            if (current.Error != KvError.None) throw current.Failure;
+            if (stepOf(history, current) is { } step) plan.Steps.Add(step);
+        }
+    }
+
+    /// <param name="skipping">What --skip-incomplete would do. Null if it would not help.</param>
+    private void RequireComplete(UndoPlan plan, Func<Obstacle, bool> refuses, string? skipping, CommandList? commands = null)
+    {
+        var obstacles = plan.Steps.Select(step => step.Obstacle).OfType<Obstacle>().Where(refuses).ToList();
+        if (SkipsIncomplete || obstacles is not [var first, ..]) return;
+        if (obstacles.Count > 1)
+            first = first with { Reason = $"{first.Reason}. Further keys that cannot be restored: {obstacles.Count - 1}" };
+        if (skipping is not null)
+            first = first with { Advice = $"{first.Advice}\n  --skip-incomplete {skipping}; with --plan, it only lists them" };
+        throw Refusals.Of(first, commands);
+    }
+
+    private static IEnumerable<RecordedChange> ChangesAfter(KeyHistory history, HistoryPoint point) =>
+        history.Changes.Where(change => !point.Follows(change));
+}
