@@ -15,10 +15,10 @@ namespace KvStore.Daemon.Ctl.Data;
 /// </summary>
 internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, CtlContext context)
 {
-    private readonly List<BulkWriter> _writers = [];
+    private BulkWriter? _writer;
     private UndoOffer? _undo;
 
-    private long Deleted => _writers.Sum(writer => writer.Written);
+    private long Deleted => _writer?.Written ?? 0;
 
     public async Task<int> RunAsync()
     {
@@ -28,13 +28,14 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, C
         {
             await using var client = await context.ConnectToAllAsync();
             var undo = await DeleteAllAsync(client);
-            context.Print(DeleteDocument.Json(prefix, Deleted, undo.IdAfter(Deleted)), DeleteDocument.Text(Deleted) + undo.TextAfter(Deleted));
+            var text = DeleteDocument.Text(Deleted) + undo.TextAfter(Deleted);
+            context.Print(DeleteDocument.Json(prefix, Deleted, undo.IdAfter(Deleted)), text);
             if (Deleted == 0 && prefix[^1] == '*') context.Say("kvctl: --prefix takes no wildcards: leave out the *");
             return ExitCode.Done;
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException)
         {
-            var isHalfDone = _writers.Exists(writer => writer.HasWritten);
+            var isHalfDone = _writer is { HasWritten: true };
             var code = stopped is KvException failure ? context.Fail(CtlError.Of(failure, isHalfDone), requested: mode.Name()) : ExitCode.Interrupted;
             if (!isHalfDone) return code;
             context.Say($"kvctl: records deleted: at least {HumanText.Count(Deleted)}; repeat the command to delete the rest");
@@ -50,37 +51,37 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, C
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, KeysOnly = true, LimitRecords = Limits.ScanRecords };
         await using var records = context.ScanAsync(client, request).SelectMany(page => page.Records).GetAsyncEnumerator();
 
-        // No history records a key with a lease, so the stamp must not count it.
-        List<ReadOnlyMemory<byte>> keys = [], leased = [];
+        // No history records a key with a lease, so the stamp does not count it. Its deletion then needs a condition,
+        // because a program may replace it by a plain record.
+        var leasedRoom = mode == WriteMode.Strong && context.Settings.WriteOrigin.IsManual ? ChangeStamp.MaxKeys : 0;
+        var (keys, leased) = (new List<ReadOnlyMemory<byte>>(), new List<WriteOperation>());
         while (keys.Count <= ChangeStamp.MaxKeys && await records.MoveNextAsync())
-            (records.Current.Lease == 0 || leased.Count == ChangeStamp.MaxKeys ? keys : leased).Add(records.Current.Key);
+        {
+            var record = records.Current;
+            if (record.Lease == 0 || leased.Count == leasedRoom) keys.Add(record.Key);
+            else leased.Add(DeletionOf(record.Key) with { Condition = WriteCondition.IfRevision(record.Revision) });
+        }
 
         _undo = new UndoOffer(context, client.KnownTopology!, prefix, history.Reply, keys);
         var isRecorded = history.Reply is { ClockMs: > 0, Policies.IsEmpty: false };
         if (keys.Count > 0)
-        {
             await Confirmation.WarnAsync(context, _undo.Warning ?? (isRecorded ? await RiskOfAsync(client, _undo) : null), asks);
-            await using var stamped = await _undo.Context.ReconnectAsync(client);
-            await DeleteAsync(stamped, keys, keys.Count > ChangeStamp.MaxKeys ? records : null);
-        }
 
-        await DeleteAsync(client, leased, null);
-        return _undo;
-
-        async Task DeleteAsync(KvClient through, List<ReadOnlyMemory<byte>> listed, IAsyncEnumerator<ScanRecord>? rest)
+        await using var stamped = await _undo.Context.ReconnectAsync(client);
+        await using var writer = new BulkWriter(
+            stamped, client.KnownTopology!.PartitionCount, mode, keepsExisting: false, context.Retry, context.Interrupted)
         {
-            await using var writer = new BulkWriter(
-                through, client.KnownTopology!.PartitionCount, mode, keepsExisting: false, context.Retry, context.Interrupted)
-            {
-                History = history,
-            };
-            _writers.Add(writer);
-            foreach (var key in listed) await writer.AddAsync(new WriteOperation(WriteKind.Delete, key), position: 0);
-            while (rest is not null && await rest.MoveNextAsync())
-                await writer.AddAsync(new WriteOperation(WriteKind.Delete, rest.Current.Key), position: 0);
-            await writer.CompleteAsync();
-        }
+            History = history,
+        };
+        _writer = writer;
+        foreach (var deletion in keys.Select(DeletionOf).Concat(leased)) await writer.AddAsync(deletion, position: 0);
+        while (keys.Count > ChangeStamp.MaxKeys && await records.MoveNextAsync())
+            await writer.AddAsync(DeletionOf(records.Current.Key), position: 0);
+        await writer.CompleteAsync();
+        return _undo;
     }
+
+    private static WriteOperation DeletionOf(ReadOnlyMemory<byte> key) => new(WriteKind.Delete, key);
 
     private async Task<string?> RiskOfAsync(KvClient client, UndoOffer undo)
     {

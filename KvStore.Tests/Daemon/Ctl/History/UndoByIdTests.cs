@@ -81,6 +81,17 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
+    public async Task A_deletion_leaves_a_record_that_has_replaced_a_leased_one_which_it_did_not_count()
+    {
+        await using var scene = UndoScene.Manual();
+        scene.Put("shop/a", "old");
+        foreach (var name in "bc") scene.Lock($"shop/{name}");
+        scene.Gateway.Meanwhile = () => scene.Put("shop/b", "program");
+        var id = await IdAsync(scene, "delete", "--prefix", "shop/");
+        ((await scene.RunAsync("undo", id)).Code, Values(scene)).ShouldBe((0, "old program -"));
+    }
+
+    [Test]
     public async Task A_small_load_has_an_undo([Values("pipe", "restore", "batch")] string source)
     {
         await using var scene = UndoScene.Manual();
