@@ -46,6 +46,7 @@ internal static class KeyChangeDocument
 
     public static string AuthorOf(KeyHistory history, RecordedChange change) =>
         change.Kind != RecordedChangeKind.Baseline ? change.Author
+        : history.IsManual && change.TimeMs > history.CompleteSinceMs ? "a program (not recorded)"
         : history.IsManual || !ReferenceEquals(change, history.Changes[0]) ? "unknown (not recorded)"
         : "before the history began";
 

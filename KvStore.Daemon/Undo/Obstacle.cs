@@ -32,6 +32,8 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
 {
     public const string UseBackup = "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME'";
 
+    private const string RestoreKey = "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME --key KEY --overwrite'";
+
     private const string PutAgain =
         "'kvctl history show KEY' lists the revisions, and 'kvctl get KEY --at REVISION' prints a value to put again";
 
@@ -56,8 +58,7 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
         "check its spelling with 'kvctl history show --prefix PREFIX'. If it was deleted earlier, use a backup");
 
     public static Obstacle NoPredecessor(ReadOnlyMemory<byte> key) => new(
-        ObstacleKind.TooOld, $"the history does not show what {Quoted(key)} had before that change",
-        "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME --key KEY --overwrite'");
+        ObstacleKind.TooOld, $"the history does not show what {Quoted(key)} had before that change", RestoreKey);
 
     public static Obstacle NotRecorded(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.NotRecorded,
@@ -90,7 +91,7 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
             _ => $"one write replaced or deleted more than {HistoryPolicy.BaselineBytesAtLevel4 >> 20} MiB of values "
                 + $"({HistoryPolicy.BaselineBytes >> 20} MiB before feature level 4)",
         },
-        UseBackup);
+        RestoreKey);
 
     public static Obstacle Expired(ReadOnlyMemory<byte> key, RecordedChange? record = null) => new(
         ObstacleKind.Expired, $"the old record of {Quoted(key)} has expired by now, so it cannot return",

@@ -43,13 +43,18 @@ internal sealed class UndoPlan(int partitions)
     ];
 
     /// <summary>What the user must confirm, because the plan may undo more than one mistake.</summary>
-    public IEnumerable<string> Doubts()
+    /// <param name="token">The name of the user's token, or empty.</param>
+    public IEnumerable<string> Doubts(string token)
     {
         if (Authors is { Count: > 1 } authors)
         {
             var named = authors.Count > NamedAuthors ? authors.Take(NamedAuthors).Append("others") : authors;
             yield return $"this undoes the changes of {authors.Count} authors: {Spoken.And(named)}. "
                 + "An undo reverts only one command";
+        }
+        else if (Command is null && Written.SelectMany(step => step.Authors).Any(by => by.IsManual && by.TokenName != token))
+        {
+            yield return $"this undoes changes of {Authors[0]}";
         }
 
         if (!Policies.HasManual) yield break;

@@ -38,6 +38,9 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
     /// <summary>The stamp for the plan's own writes.</summary>
     public ChangeStamp? Stamp { get; init; } = ChangeStamp.For(plan.Written.Count());
 
+    /// <summary>The name of the caller's token, or empty.</summary>
+    public string Token { get; init; } = "";
+
     private string? Change => Stamp is { } stamp ? $"{stamp} {plan.Message}" : null;
 
     private IEnumerable<UndoStep> Skipped => plan.Steps.Where(step => step.Obstacle is not null);
@@ -60,6 +63,6 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
         var large = plan.Written.Any(step => step.CurrentBytes > RecordedChange.MaxValueBytes)
             ? $"this replaces a value above {RecordedChange.MaxValueBytes >> 10} KiB, which no undo can bring back"
             : null;
-        return plan.Doubts().Concat(plan.Notes()).Concat(ofSeveral.Append(large).OfType<string>());
+        return plan.Doubts(Token).Concat(plan.Notes()).Concat(ofSeveral.Append(large).OfType<string>());
     }
 }

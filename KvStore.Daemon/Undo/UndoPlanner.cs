@@ -82,6 +82,8 @@ internal sealed class UndoPlanner(
         {
             var name = shortest.Prefix.Length > prefix.Length ? shortest.Prefix : prefix;
             var tooOld = Obstacle.TooOld(name, shortest.CompleteMs);
+            if (shortest.IsManual)
+                tooOld = tooOld with { Advice = $"{tooOld.Advice}. If a history under it was disabled then, give a longer prefix" };
             if (plan.Steps.TrueForAll(step => step.Obstacle is not null)) throw Refusals.Of(tooOld, commands);
             plan.Steps.Insert(0, new UndoStep(name) { Obstacle = tooOld with { Reason = $"{tooOld.Reason}, and may lack keys" } });
         }

@@ -49,7 +49,8 @@ public static class ConnectionSource
 
     private static KvClientOptions Read(string path) => OptionsOf(TokenFile.Read(path));
 
-    private static KvClientOptions OptionsOf(ConnectionString cluster) => new() { Endpoints = cluster.Endpoints, Credentials = cluster.Credentials };
+    private static KvClientOptions OptionsOf(ConnectionString cluster) =>
+        new() { Endpoints = cluster.Endpoints, Credentials = cluster.Credentials with { TokenName = cluster.Name } };
 
     private static KvClientOptions? From(string source, string? value, Func<string, KvClientOptions> read)
     {

@@ -11,6 +11,9 @@ public sealed record Credentials(KeyPin Cluster, ReadOnlyMemory<byte> Secret)
     /// <summary>The credentials for the previous key, which some nodes may still have during a key rotation.</summary>
     public Credentials? Older { get; init; }
 
+    /// <summary>The name in the connection string, or empty. It proves nothing.</summary>
+    internal string TokenName { get; init; } = "";
+
     /// <summary>Returns the credentials for a server with this key, or null if it is no node of the cluster.</summary>
     public Credentials? For(KeyPin shown) => shown == Cluster ? this : Older?.For(shown);
 

@@ -134,6 +134,9 @@ internal sealed class RollbackCommandTests
         _cluster.OutputOf("history", "show", "one/k").ShouldContain(@"a\n\x1b[31m");
         _cluster.OutputOf("history", "show", "--prefix", "one/", "--since", time, "--diff").ShouldContain("one/k\n  - b\n  + c\n");
 
+        Kvctl.Run(_token, "put", "one/own", "x").ExitCode.ShouldBe(0);
+        Kvctl.Run(_token, "rollback", "one/own", "--plan").Error.ShouldBeEmpty();
+        _cluster.Done("rollback", "one/own").Error.ShouldContain("this undoes changes of deploy");
         await _client.PutAsync("one/created", "x");
         _cluster.OutputOf("rollback", "one/created").ShouldStartWith("delete  one/created");
     }

@@ -53,7 +53,8 @@ internal static class UndoRoutes
             var plan = await PlanOfAsync(request);
             var fields = plan.Steps.SelectMany(step => new[] { step.Key, step.Write?.Value ?? default, step.CurrentValue });
             await request.ReserveJsonAsync(fields, (long)ItemBytes * plan.Steps.Count, copies: 2);
-            using var document = new UndoPlanDocument(plan, request.Calls.Topology.PartitionCount).Json();
+            var token = request.Principal.Token?.Name ?? "";
+            using var document = new UndoPlanDocument(plan, request.Calls.Topology.PartitionCount) { Token = token }.Json();
             return HttpResponse.Json(document.Finish());
         }
         catch (KvException failure) when (failure.Code is KvError.TooLarge or KvError.Overloaded)

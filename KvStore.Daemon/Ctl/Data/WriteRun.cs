@@ -24,11 +24,9 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
     public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
     {
         KvClient client;
-        var distinct = keys.Select(key => (ReadOnlyMemory<byte>)key).Distinct(KeyComparer.Instance).ToList();
-        var stamped = context.Stamped(distinct.Count);
         try
         {
-            client = await stamped.ConnectAsync(options.RequestId);
+            client = await context.Stamped(Distinct(keys).Count).ConnectAsync(options.RequestId);
         }
         catch (KvException e)
         {
@@ -38,21 +36,42 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
 
         await using (client)
         {
-            if (options.Condition != WriteCondition.IfAbsent) await OverwriteWarning.ConfirmAsync(client, distinct, Asks, stamped);
+            if (kind != WriteKind.Add && options.Condition != WriteCondition.IfAbsent)
+                await OverwriteWarning.ConfirmAsync(client, Distinct(keys), Asks, context);
             using var names = new NamesRequest(client);
+            var early = await DeleteMissingAsync(client, keys);
+            var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;
+            await using var recounted = rest > 0 && rest < Distinct(keys).Count ? await context.Stamped(rest).ReconnectAsync(client) : null;
             int? code = null;
-            foreach (var some in keys.Chunk(AtOnce))
+            foreach (var some in keys.Zip(early).Chunk(AtOnce))
             {
-                var writes = Array.ConvertAll(some, key => WriteAsync(client, key, value));
+                var writes = Array.ConvertAll(some, async key => key.Second ?? await WriteAsync(recounted ?? client, key.First, value, options));
                 for (var i = 0; i < writes.Length; i++)
-                    code = ExitCode.Combine(code, Print(some[i], await writes[i], await names.GetAsync(), keys.Length > 1));
+                    code = ExitCode.Combine(code, Print(some[i].First, await writes[i], await names.GetAsync(), keys.Length > 1));
             }
 
             return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code ?? ExitCode.Done;
         }
     }
 
-    private async Task<Answer> WriteAsync(KvClient client, byte[] key, ReadOnlyMemory<byte> value)
+    private static HashSet<ReadOnlyMemory<byte>> Distinct(IEnumerable<byte[]> keys) =>
+        keys.Select(key => (ReadOnlyMemory<byte>)key).ToHashSet(KeyComparer.Instance);
+
+    /// <summary>
+    /// No history records the delete of a missing key, so the stamp must not count it. A manual delete of several keys
+    /// therefore begins with those. Returns their answers, and null for each other key.
+    /// </summary>
+    private async Task<Answer?[]> DeleteMissingAsync(KvClient client, byte[][] keys)
+    {
+        var isPlain = options.Mode == WriteMode.Strong && options.Condition == WriteCondition.None && held is null;
+        if (keys.Length == 1 || !isPlain || !context.Settings.WriteOrigin.IsManual) return new Answer?[keys.Length];
+        var (answers, ifAbsent) = (new List<Answer>(), options with { Condition = WriteCondition.IfAbsent });
+        foreach (var some in keys.Chunk(AtOnce))
+            answers.AddRange(await Task.WhenAll(some.Select(key => WriteAsync(client, key, default, ifAbsent))));
+        return [.. answers.Select(answer => answer.Error?.Code == KvError.ConditionFailed ? null : (Answer?)answer)];
+    }
+
+    private async Task<Answer> WriteAsync(KvClient client, byte[] key, ReadOnlyMemory<byte> value, WriteOptions options)
     {
         var start = Stopwatch.GetTimestamp();
         try

@@ -58,7 +58,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
         return ExitCode.Done;
     }
 
-    /// <summary>Says which past values the new policy deletes, or returns null.</summary>
+    /// <summary>Says which past values or rollbacks the new policy costs, or returns null.</summary>
     private static async Task<string?> LossOfAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
     {
         var lowered = next.Keep >= present.Keep && next.ForMs >= present.ForMs ? null
@@ -67,17 +67,23 @@ internal sealed class HistoryEnableCommand : AdminCommand
         if (present.IsManual == next.IsManual) return lowered;
         var level = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Level;
         var inherits = present.IsManual && level.Number >= FeatureLevel.HistoryLineage;
-        if (inherits && lowered is null) return null;
 
-        var reader = await client.HistoryReaderAsync(context.Interrupted);
+        var reader = await client.HistoryReaderAsync(context.Interrupted, includesManual: present.IsManual);
         var pages = reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, next.Prefix) { OmitsValues = true });
         var lost = await pages.SelectMany(step => step.Page.Keys.Where(
             history => history.Changes.Count > 1 && step.Page.Policies.Find(history.Key.Span)!.HasPrefix(present.Prefix.Span)))
             .FirstOrDefaultAsync(context.Interrupted);
-        return lost is null ? null
-            : inherits ? lowered
-            : $"the new history begins empty, which deletes past values such as those of '{KeyText.Display(lost.Key.Span)}'. "
-            + (present.IsManual ? "To keep them, first run 'sudo kvctl cluster finalize-upgrade'" : "No undo can bring them back afterwards");
+        if (lost is null) return null;
+        var example = $"such as those of '{KeyText.Display(lost.Key.Span)}'";
+        if (!present.IsManual) return $"this deletes the changes that --all has recorded, {example}. No undo can bring them back";
+        if (!inherits)
+        {
+            return $"the new history begins empty, which deletes past values {example}. "
+                + "To keep them, first run 'sudo kvctl cluster finalize-upgrade'";
+        }
+
+        return lowered ?? $"earlier manual changes, {example}, stay for 'kvctl undo'. "
+            + "But 'rollback --to' will refuse earlier times here, so roll back first if you need that";
     }
 }
 

@@ -77,7 +77,7 @@ export const showHistory = async record => {
     const changes = await history(record.key, signal);
     $('history').hidden = !changes;
     $('recorded').replaceChildren(...(changes ?? []).map((change, index) => rowOf(record, change, changes[index + 1], index === 0)));
-    const gaps = changes?.[0]?.only_manual ? ' Those of programs are not recorded.' : '';
+    const gaps = changes?.[0]?.only_manual ? ' Changes by programs are not recorded.' : '';
     const since = changes?.[0]?.complete_since;
     const reach = Date.parse(since) > 0 ? `Changes before ${moment(since)} may be missing.` : 'The history reaches back to the bootstrap.';
     show($('history-note'), changes?.length ? `${reach}${gaps}` : 'No change is recorded.');

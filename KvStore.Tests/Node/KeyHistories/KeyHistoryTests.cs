@@ -193,6 +193,23 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     [Test]
+    public void A_write_before_the_trim_of_a_disabled_history_continues_the_inherited_one()
+    {
+        var manual = HistoryPolicy.Initial with { Lineage = PolicyLineage.None };
+        var nested = Policy("a/") with { Lineage = PolicyLineage.None };
+        Enable(manual);
+        var note = new KeyHistoryNote(s_author with { WriteOrigin = WriteOrigin.Manual() });
+        Next().ApplyWrite((ulong)_nowMs << 16, default, [Put("a/k", "manual")], note.Encode());
+        Enable(manual, nested);
+        foreach (var value in (string[])["1", "2", "3"]) Apply(Put("a/k", value));
+        Enable(manual);
+        Enable(manual, nested);
+        Apply(Put("a/k", "4"));
+        Next();
+        Changes("a/k").ShouldBe(["Put manual", "Baseline 3", "Put 4"]);
+    }
+
+    [Test]
     public void The_oldest_of_too_many_disabled_prefixes_shortens_the_whole_manual_history()
     {
         var manual = HistoryPolicy.Initial with { Lineage = PolicyLineage.None };

@@ -47,7 +47,8 @@ internal sealed class ApiAccessTests
                 "POST /v1/get" => """{"key":"shop/1"} {"key":"k"}""",
                 _ => null,
             };
-            (await api.SendAsync(needsLease ? $"{request}?lease=0123456789abcdef" : request, body)).Expect(403);
+            var query = needsLease ? "?lease=0123456789abcdef" : request == "GET /v1/undo" ? "?key=k" : "";
+            (await api.SendAsync(request + query, body)).Expect(403);
         }
 
         for (var i = 0; i < 5; i++) _cluster.Done("put", "secret/key", "v");

@@ -34,7 +34,7 @@ internal enum HeadForm : byte
 /// head's id and a slot. The id's highest bit of 32 marks a head of the manual policy.
 /// A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
-/// At feature level 5, its <see cref="HeadForm"/> follows, unless that is plain.
+/// At feature level 5, its <see cref="HeadForm"/> follows, unless that is plain, and u16 inherited items if it is converted.
 /// </summary>
 internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 {
@@ -62,6 +62,9 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     public bool IsManual => (number & ManualFlag) != 0 && Form != HeadForm.Converted;
 
     public HeadForm Form { get; set; }
+
+    /// <summary>How many of the oldest items a converted head has from its manual history.</summary>
+    public int InheritedItems { get; set; }
 
     /// <summary>The entry of the last change.</summary>
     public ulong LastIndex { get; set; }
@@ -112,6 +115,7 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
         while (reader.Remaining >= ItemBytes)
             head.Items.Add(new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
         if (reader.Remaining > 0) head.Form = (HeadForm)reader.ReadUInt8();
+        if (head.Form == HeadForm.Converted) head.InheritedItems = reader.ReadUInt16();
         return head;
     }
 
@@ -132,6 +136,7 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
         }
 
         if (Form != HeadForm.Plain) writer.UInt8((byte)Form);
+        if (Form == HeadForm.Converted) writer.UInt16((ushort)InheritedItems);
         writer.Complete();
     }
 
@@ -152,6 +157,22 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     /// <summary>Whether it is a manual history that continues under a policy of all changes, and has had none of them yet.</summary>
     public bool IsInheritedBy(HistoryPolicy? policy) => IsManual && Form == HeadForm.Plain
         && policy is { IsManual: false, Lineage.ManualSinceIndex: > 0 and var since } && LastIndex >= since;
+
+    /// <summary>Makes a manual history one of all changes, which is complete since its policy is.</summary>
+    public void Convert(HistoryPolicy policy) =>
+        (Form, InheritedItems, CompleteMs) = (HeadForm.Converted, Items.Count, Math.Max(CompleteMs, policy.CompleteMs));
+
+    /// <summary>Returns the manual history that remains of a converted one whose policy was disabled, or else this head.</summary>
+    public KeyHistoryHead Under(HistoryPolicy? policy)
+    {
+        if (InheritedItems == 0 || !IsOrphanOf(policy)) return this;
+
+        // These values make it outdated, so that a gap follows its items.
+        var manual = new KeyHistoryHead(key, firstIndex, number) { LastIndex = firstIndex, LiveUntilMs = long.MaxValue };
+        manual.CompleteMs = CompleteMs;
+        manual.Items.AddRange(Items[..InheritedItems]);
+        return manual.IsOrphanOf(policy) ? this : manual;
+    }
 
     /// <summary>Whether a change has begun this head without a baseline, which would have had the first slot.</summary>
     public bool IsCreation(KeyHistoryItem item, RecordedChange change) =>

@@ -47,7 +47,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         if (_policies.Find(request.Prefix.Span) is not { } policy) return;
         var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
         if (view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) && !info.IsTombstone
-            && KeyHistoryHead.Decode(headKey, value) is var head && IsShown(head))
+            && KeyHistoryHead.Decode(headKey, value).Under(policy) is var head && IsShown(head))
         {
             _keys.Add(WithGap(HistoryOf(head, request.SinceMs), head));
             return;
@@ -82,6 +82,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
 
     private bool AddChanged(KeyHistoryHead head)
     {
+        head = head.Under(_policies.Find(head.Key));
         var isDeleted = request.Scope == HistoryScope.Deleted;
         var isAsked = IsShown(head) && (!isDeleted || head.LiveUntilMs == 0);
         if (isAsked && !IsBefore(head.Items[^1], request.SinceMs))

@@ -50,6 +50,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var continues = !isPurge && planned.Head?.IsOrphanOf(planned.Policy) == false;
         var items = planned.Head?.Items.Count ?? 0;
         var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
+        dropped += (planned.StoredHead?.Items.Count ?? 0) - items;
         Records += 2 + dropped + (items * KeyHistoryHead.ItemBytes / BytesPerRecord);
         if (continues && !planned.Head!.IsManual) return;
         var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom), out var last);
@@ -76,6 +77,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         for (var i = 0; i < _planned.Count; i++)
         {
             var planned = _planned[i];
+            if (planned.Head != planned.StoredHead) DropDisabled(store, entry, planned.StoredHead!, planned.Head!);
             if (planned.Cutoff is not { } cutoff) Record(store, entry, planned, note, (uint)i);
             else if (planned.Head is { } head) Trim(store, entry, head, cutoff);
         }
@@ -127,7 +129,8 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (_planned is [var first]) _byKey = new(KeyComparer.Instance) { [first.Key] = first };
         var headKey = KeyHistoryHead.KeyOf(key);
         var planned = new Planned(key, policies.Find(key));
-        if (records.FindSystem(headKey) is { Value: { } value }) planned.Head = KeyHistoryHead.Decode(headKey, value);
+        if (records.FindSystem(headKey) is { Value: { } value }) planned.StoredHead = KeyHistoryHead.Decode(headKey, value);
+        planned.Head = planned.StoredHead?.Under(planned.Policy);
         _planned.Add(planned);
         _byKey?.Add(key, planned);
         return planned;
@@ -154,13 +157,13 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             head.CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMsOf(planned.Key);
             if (!planned.IsPurged && replaced is not null) Append(store, entry, head, policy, replaced, doubt);
         }
-        else if (head.IsManual && GapEndOf(policy, nowMs) is var endMs && head.IsOutdated(planned.StoredIndex, endMs))
+        else if (head.IsManual)
         {
-            Append(store, entry, head, policy, GapOf(replaced, head, endMs), doubt);
+            var endMs = GapEndOf(policy, nowMs);
+            if (!policy.IsManual) head.Convert(policy);
+            if (head.IsOutdated(planned.StoredIndex, endMs)) Append(store, entry, head, policy, GapOf(replaced, head, endMs), doubt);
         }
 
-        if (head.IsManual && !policy.IsManual)
-            (head.Form, head.CompleteMs) = (HeadForm.Converted, Math.Max(head.CompleteMs, policy.CompleteMs));
         var needsClock = note.IsUnconfirmed || nowMs - note.ClockMs > MaxLogLeadMs;
         Append(store, entry, head, policy, change, needsClock ? note : default);
         head.LastIndex = entry.Version.Index.Value;
@@ -253,10 +256,18 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         if (isForgotten) _trimmed = current.With(policy! with { CompleteMs = lastMs });
     }
 
+    private void DropDisabled(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead converted, KeyHistoryHead manual)
+    {
+        foreach (var item in converted.Items[manual.Items.Count..]) KeyHistoryState.Put(store, entry, converted.KeyOf(item.Slot), []);
+        _size = _size.With(converted, -1);
+        Store(store, entry, manual);
+    }
+
     private static void Drop(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, int oldest, bool reusesFirst = false)
     {
         for (var i = reusesFirst ? 1 : 0; i < oldest; i++) KeyHistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
         head.Items.RemoveRange(0, oldest);
+        head.InheritedItems = Math.Max(0, head.InheritedItems - oldest);
         if (oldest > 0 && head.Items.Count > 0) head.CompleteMs = Math.Max(head.CompleteMs, head.Items[0].TimeMs);
     }
 
@@ -274,6 +285,9 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         public HistoryPolicy? Policy => policy;
 
+        public KeyHistoryHead? StoredHead { get; set; }
+
+        /// <summary>That head without the changes of a policy that was disabled.</summary>
         public KeyHistoryHead? Head { get; set; }
 
         /// <summary>The stored record, if a new head or a gap may need it.</summary>

@@ -18,17 +18,20 @@ internal static class OverwriteWarning
     /// <param name="asks">False after --yes.</param>
     public static async Task ConfirmAsync(KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, bool asks, CtlContext context)
     {
-        if (!context.Streams.ErrorIsTerminal || context.Settings.WriteOrigin.Stamp is null) return;
+        if (!context.Streams.ErrorIsTerminal) return;
+        var isManual = context.Settings.WriteOrigin.IsManual;
         try
         {
             foreach (var some in keys.Chunk(AtOnce))
             {
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
                 limit.CancelAfter(TimeoutOf(context));
-                var reader = await client.HistoryReaderAsync(limit.Token);
+                var reader = await client.HistoryReaderAsync(limit.Token, isManual);
                 var losses = await Task.WhenAll(some.Select(key => LossOfAsync(client, reader, key, limit.Token)));
                 if (losses.OfType<string>().FirstOrDefault() is not { } loss) continue;
-                await Confirmation.WarnAsync(context, loss, asks);
+
+                // A program that saves its state must not wait for an answer.
+                await Confirmation.WarnAsync(context, loss, asks && isManual);
                 return;
             }
         }
@@ -64,9 +67,10 @@ internal static class OverwriteWarning
         }
         catch (KvException missing) when (missing.Code == KvError.NotFound)
         {
-            return (await client.GetAsync(key, ReadOptions.Quorum, cancellation)).Found
-                ? $"this command has no undo, because {missing.Message}. 'sudo kvctl history enable --manual' records later ones"
-                : null;
+            if (!(await client.GetAsync(key, ReadOptions.Quorum, cancellation)).Found) return null;
+            return "this command has no undo, because " + (reader.IncludesManual
+                ? $"{missing.Message}. 'sudo kvctl history enable --manual' records later ones"
+                : UndoOffer.AsProgram);
         }
     }
 }

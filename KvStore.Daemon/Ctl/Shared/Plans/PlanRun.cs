@@ -84,7 +84,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var loss = undo.WarningFor(
             replaced + deleted, plan.Removed.Sum(old => (long)old.KeyBytes + old.ValueBytes),
             plan.Removed.Select(old => old.ValueBytes).DefaultIfEmpty().Max());
-        var warnings = (Undone?.Doubts() ?? []).Append(loss).OfType<string>().ToList();
+        var warnings = (Undone?.Doubts(context.Settings.Credentials?.TokenName ?? "") ?? []).Append(loss).OfType<string>().ToList();
         foreach (var warning in warnings) context.Say($"kvctl: {warning}");
         if (IsPlan || !Confirmation.CanAsk(context)) return;
         if (Asks && (deleted > 0 || warnings.Count > 0))

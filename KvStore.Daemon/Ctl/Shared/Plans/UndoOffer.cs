@@ -13,6 +13,8 @@ internal sealed class UndoOffer
     /// <summary>A larger import or restore is a bulk load, which would push everything else out of the history.</summary>
     public const int MaxLoadBytes = 256 << 10;
 
+    public const string AsProgram = "it writes as a program, as under 'lock' and 'exec'; KVCTL_MANUAL=true records it";
+
     /// <summary>About what a key and its changes take in a history, beside the key and the value.</summary>
     private const int KeyBytes = 400;
 
@@ -20,7 +22,7 @@ internal sealed class UndoOffer
     private readonly long _roomBytes;
     private readonly bool _hasRollback;
 
-    /// <summary>Why the command has no undo. Null if it has one, or is a program's.</summary>
+    /// <summary>Why the command has no undo. Null if it has one, or is a program's without a terminal.</summary>
     private readonly string? _lack;
 
     /// <param name="history">The policies under the prefix. Null if they are unknown.</param>
@@ -36,7 +38,9 @@ internal sealed class UndoOffer
         _roomBytes = history is not { ClockMs: > 0 } ? long.MaxValue
             : history.Room.Bytes / 2 * (KeyPartition.HasTag(prefix) ? 1 : topology.Members.Count);
         var stamped = context.Stamped(keys?.Count ?? 0);
-        _lack = context.Settings.WriteOrigin.IsManual ? LackOf(stamped.Settings.WriteOrigin, topology.Level, history, keys) : null;
+        _lack = context.Settings.WriteOrigin.IsManual ? LackOf(stamped.Settings.WriteOrigin, topology.Level, history, keys)
+            : context.Streams.ErrorIsTerminal ? AsProgram
+            : null;
         Context = keys is null ? context.WritingAs(WriteOrigin.Program) : _lack is null ? stamped : context;
     }
 

@@ -110,7 +110,7 @@ internal sealed class ManualHistoryTests
 
         var changes = (await scene.RunAsync("history", "show", "k", "--json")).Documents;
         changes.Select(change => change.GetProperty("by").GetString()).ShouldBe(
-            ["operator (admin) from kvctl", "unknown (not recorded)", "operator (admin) from kvctl"]);
+            ["operator (admin) from kvctl", "a program (not recorded)", "operator (admin) from kvctl"]);
         (await scene.RunAsync("get", "k", "--at", inGap)).Code.ShouldBe(5);
         (await scene.RunAsync("get", "k", "--at", afterGap)).Out.Trim().ShouldBe("program");
         (await scene.RunAsync("rollback", "k", "--to", changes[2].GetProperty("version").GetString()!)).Code.ShouldBe(5);
@@ -145,7 +145,7 @@ internal sealed class ManualHistoryTests
         await scene.RunAsync("put", "shop/k", "one");
         await scene.RunAsync("put", "shop/k", "two");
         (await scene.RunAsync("history", "enable", "shop/")).Error
-            .ShouldMatch(level == 4 ? "deletes past values such as those of 'shop/k'.*finalize-upgrade" : "^$");
+            .ShouldMatch(level == 4 ? "deletes past values such as those of 'shop/k'.*finalize-upgrade" : "such as those of 'shop/k', stay for 'kvctl undo'");
         scene.Put("shop/k", "three");
         (await scene.RunAsync("rollback", "shop/k")).Code.ShouldBe(0);
         scene.ValueOf("shop/k").ShouldBe("two");

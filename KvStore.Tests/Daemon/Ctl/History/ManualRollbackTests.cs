@@ -55,6 +55,7 @@ internal sealed class ManualRollbackTests
         (await scene.RunAsync("undo", scene.Gateway.LastStamp!.Value.Id)).Error.ShouldContain("found no change");
         await scene.RunAsync("put", "k", "third");
         ((await scene.RunAsync("rollback", "k", "--to", time)).Code, scene.ValueOf("k")).ShouldBe((5, "third"));
+        (await scene.RunAsync("history", "show", "k")).Out.ShouldMatch("baseline +unknown");
     }
 
     [Test]
@@ -86,6 +87,10 @@ internal sealed class ManualRollbackTests
         run.Error.ShouldContain("2 authors: operator (admin) from kvctl and second from host");
         run.Out.ShouldMatch("shop/b .*\n  by second from host\n");
         (run.Code, scene.ValueOf("shop/b")).ShouldBe((2, "fix"));
+        scene.Gateway.Author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl");
+        run = await scene.Gateway.RunAsync(isTerminal: true, "rollback", "shop/b");
+        run.Error.ShouldContain("this undoes changes of second from host");
+        (run.Code, scene.ValueOf("shop/b")).ShouldBe((2, "fix"));
         words[^1] = scene.Mark();
         scene.Put("shop/orders/1", "paid");
         run = await scene.Gateway.RunAsync(isTerminal: true, words);
@@ -113,6 +118,24 @@ internal sealed class ManualRollbackTests
         (await scene.RunAsync(undo)).Code.ShouldBe(0);
         "a b c new".Split(' ').Select(name => scene.ValueOf($"shop/{name}")).ShouldBe(["good", "good", "program", null]);
         StoredHistories.CheckSizes(scene.Cluster[1].StoreOf(scene.Cluster.PartitionOf("shop/c"))!);
+    }
+
+    [Test]
+    public async Task The_end_of_a_policy_deletes_its_own_changes_and_leaves_the_inherited_ones([Values] bool isForAll)
+    {
+        await using var scene = UndoScene.Manual();
+        foreach (var name in "ab") scene.Put($"{{shop}}/{name}", "good");
+        var undo = UndoScene.UndoOf((await scene.RunAsync("delete", "--prefix", "{shop}/")).Out);
+        await scene.RunAsync("history", "enable", isForAll ? "--all" : "{shop}/");
+        scene.Put("{shop}/b", "secret");
+        scene.Write(WriteOperation.Delete("{shop}/b"));
+
+        var end = await scene.RunAsync(isForAll ? ["history", "enable", "--manual"] : ["history", "disable", "{shop}/"]);
+        end.Error.ShouldMatch(isForAll ? "such as those of '{shop}/b'" : "^$");
+        (await scene.RunAsync("history", "show", "--prefix", "{shop}/")).Out.ShouldNotContain("secret");
+        scene.Wait(7_000);
+        ((await scene.RunAsync(undo)).Code, scene.ValueOf("{shop}/b")).ShouldBe((0, "good"));
+        StoredHistories.CheckSizes(scene.Cluster[1].StoreOf(scene.Cluster.PartitionOf("{shop}/"))!);
     }
 
     [Test]

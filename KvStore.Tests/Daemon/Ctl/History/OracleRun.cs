@@ -53,7 +53,8 @@ internal sealed class OracleRun
         catch (ShouldAssertException wrong)
         {
             var history = await scene.RunAsync("history", "show", "--prefix", run._prefix);
-            throw new ShouldAssertException($"{wrong.Message}\n{string.Join('\n', run._story)}\n{run._oracle}\n{history.Out}", wrong);
+            var jumps = string.Join('\n', scene.Cluster.Topology.Jumps.All);
+            throw new ShouldAssertException($"{wrong.Message}\n{string.Join('\n', run._story)}\n{run._oracle}\n{history.Out}{jumps}", wrong);
         }
     }
 

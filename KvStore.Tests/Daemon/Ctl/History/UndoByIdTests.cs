@@ -92,6 +92,32 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
+    public async Task A_missing_key_does_not_block_the_undo_of_a_delete()
+    {
+        await using var scene = UndoScene.Manual();
+        foreach (var name in "ac") scene.Put($"shop/{name}", "old");
+        var id = await IdAsync(scene, "delete", "shop/a", "shop/b", "shop/c", "shop/a");
+        Values(scene).ShouldBe("- - -");
+        ((await scene.RunAsync("undo", id)).Code, Values(scene)).ShouldBe((0, "old - old"));
+    }
+
+    [Test]
+    public async Task A_command_that_writes_as_a_program_warns_on_a_terminal()
+    {
+        await using var scene = UndoScene.Manual();
+        scene.Put("shop/a", "old");
+        (scene.Gateway.Variables["KVCTL_MANUAL"], scene.Gateway.Answer) = ("false", "no");
+        foreach (var (command, code) in ((string, int)[])[("put shop/a 1", 0), ("delete --prefix shop/", 2)])
+        {
+            var run = await scene.Gateway.RunAsync(isTerminal: true, command.Split(' '));
+            run.Error.ShouldMatch("has no undo.*KVCTL_MANUAL=true");
+            (run.Code, Values(scene)).ShouldBe((code, "1 - -"));
+        }
+
+        (await scene.RunAsync("delete", "--prefix", "shop/")).Error.ShouldBeEmpty();
+    }
+
+    [Test]
     public async Task A_small_load_has_an_undo([Values("pipe", "restore", "batch")] string source)
     {
         await using var scene = UndoScene.Manual();
