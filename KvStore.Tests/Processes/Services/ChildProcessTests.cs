@@ -148,6 +148,8 @@ internal sealed class ChildProcessTests : ServiceFixture
         using var terminal = LockOnTerminal("echo pid=$$=; kill -STOP $$");
         var command = int.Parse(terminal.Prints("status 148>").Out.Split("pid=")[1].Split('=')[0], provider: null);
         var kvctl = ProcessStatus.Of(ProcessStatus.Of(command)!.Value.Parent)!.Value.Parent;
+        var caught = File.ReadLines($"/proc/{kvctl}/status").Single(line => line.StartsWith("SigCgt:", StringComparison.Ordinal));
+        (Convert.ToUInt64(caught[^16..], 16) & (1UL << (SigCont - 1))).ShouldBe(0UL, "the runtime's handler can cause SIGTTOU");
         Signal(command, SigCont);
         Eventually.Holds(() => !IsAlive(kvctl));
         ValueOf(Key).ShouldBeNull();

@@ -14,6 +14,9 @@ internal sealed class Suspension : IDisposable
 
     private readonly SignalDisposition _ignored = new(SigTstp, IgnoreHandler);
 
+    /// <summary>The runtime's handler sets the terminal's modes. In the background, that can stop kvctl by SIGTTOU.</summary>
+    private readonly SignalDisposition _unhandled = new(SigCont, DefaultHandler);
+
     /// <summary>Stops kvctl if the command is still stopped, and returns when kvctl continues.</summary>
     public void Follow(int command)
     {
@@ -28,5 +31,9 @@ internal sealed class Suspension : IDisposable
         _ = SetHandler(SigTstp, IgnoreHandler);
     }
 
-    public void Dispose() => _ignored.Dispose();
+    public void Dispose()
+    {
+        _unhandled.Dispose();
+        _ignored.Dispose();
+    }
 }
