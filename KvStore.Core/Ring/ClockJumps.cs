@@ -20,7 +20,7 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
     /// <summary>The nodes notice a jump within this time of each other.</summary>
     private const long MarginMs = 1_000;
 
-    private readonly ClockJump[] _confirmed = [.. all.Where(jump => jump is { Witness: 0, IsInDowntime: false })];
+    private readonly ClockJump[] _confirmed = InOrder([.. all.Where(jump => jump is { Witness: 0, IsInDowntime: false })]);
     private readonly ClockJump[] _inDowntimes = [.. all.Where(jump => jump is { Witness: 0, IsInDowntime: true })];
 
     public static ClockJumps None { get; } = new([]);
@@ -79,6 +79,19 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
         foreach (var jump in _inDowntimes)
             latestMs = Math.Max(latestMs, Math.Min(logMs + jump.ToMs - jump.FromMs, jump.ToMs + LagOf(_confirmed)));
         return latestMs;
+    }
+
+    /// <summary>A node may infer a jump just before the next one, whose report then overtakes its own.</summary>
+    private static ClockJump[] InOrder(ClockJump[] jumps)
+    {
+        for (var i = 1; i < jumps.Length; i++)
+        {
+            var isLate = jumps[i].IsInferred && !jumps[i - 1].IsInferred
+                && jumps[i - 1].FromMs - jumps[i].ToMs is >= -MarginMs and <= ClockJump.ToleranceMs;
+            if (isLate) (jumps[i - 1], jumps[i]) = (jumps[i], jumps[i - 1]);
+        }
+
+        return jumps;
     }
 
     private static long LagOf(ClockJump[] jumps) => jumps.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));

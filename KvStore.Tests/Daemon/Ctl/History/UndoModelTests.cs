@@ -25,4 +25,9 @@ internal sealed class UndoModelTests
         (seed, count) => OracleRun.CheckAsync(seed, count).GetAwaiter().GetResult(),
         "undo done", "undo refused", "undo done after a jump", "rollback done", "rollback refused", "rollback partial",
         "late commands", "merges of programs", "crashes", "races", "interruptions", "ageing", "nested policies");
+
+    [TestCase(491UL, Description = "a program replaces a leased key under a prefix that is being deleted")]
+    [TestCase(926UL, Description = "the report of a jump overtakes that of an inferred one")]
+    [Slow]
+    public Task A_seed_that_has_found_a_fault_passes(ulong seed) => OracleRun.CheckAsync(seed, (_, _) => { });
 }
