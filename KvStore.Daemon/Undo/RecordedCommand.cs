@@ -45,6 +45,8 @@ internal sealed class RecordedCommand(ChangeStamp stamp, ReadOnlyMemory<byte> fi
     /// <summary>An operator's command reaches its own node at the local socket, which knows more than the others.</summary>
     public static Author BetterOf(Author a, Author b) => b.Kind == AuthorKind.LocalOperator ? b : a;
 
+    public bool Has(RecordedChange change) => change.By.Stamp == stamp && change.By.TokenName == By.TokenName;
+
     /// <summary>Call it once for each key.</summary>
     public void Add(ReadOnlyMemory<byte> key, RecordedChange change)
     {

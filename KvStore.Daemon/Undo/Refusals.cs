@@ -31,9 +31,9 @@ internal static class Refusals
         },
     };
 
-    public static Obstacle Lacking(RecordedCommand command, byte[] prefix) => new(
+    public static Obstacle Lacking(int found, RecordedCommand command, byte[] prefix) => new(
         ObstacleKind.TooOld,
-        $"found {HumanText.Count(command.Found)} of {HumanText.Count(command.Stamp.Keys)} keys of the command{Under(prefix)}",
+        $"found {HumanText.Count(found)} of {HumanText.Count(command.Stamp.Keys)} keys of the command{Under(prefix)}",
         $"the others {(prefix.Length > 0 ? "are outside this prefix, " : "")}were not changed, "
         + "are fast writes that are not merged yet, or have left the history");
 

@@ -16,10 +16,13 @@ internal sealed class UndoPlanner(
     /// <summary>Each of the records that are read together may have 16 MiB.</summary>
     private const int AtOnce = 32;
 
+    /// <summary>About the memory of a step beside its key and its values.</summary>
+    private const int StepBytes = 500;
+
     /// <summary>Whether a plan leaves out the keys that it cannot restore. Otherwise it is refused.</summary>
     public bool SkipsIncomplete { get; init; }
 
-    /// <summary>Gets the size of what the planner keeps from a scan without values. It may throw.</summary>
+    /// <summary>Gets the size of what the planner keeps from a scan. It may throw.</summary>
     public Action<int>? Reserve { get; init; }
 
     /// <summary>Returns the newest commands that have changed keys under a prefix.</summary>
@@ -36,31 +39,33 @@ internal sealed class UndoPlanner(
     public async Task<UndoPlan> UndoAsync(string id, byte[] prefix)
     {
         var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
-        var keys = new List<(ReadOnlyMemory<byte> Key, long SinceMs)>();
+        var sinceMs = long.MaxValue;
         await foreach (var page in ScanAsync(new(HistoryScope.Prefix, prefix) { OmitsValues = true }, plan))
         {
-            foreach (var history in page.Keys)
+            foreach (var history in page.Keys.Where(history => history.Changes.Any(HasId)))
             {
-                var changes = history.Changes.Where(change => change.By.Stamp?.Id == id).ToList();
-                if (changes.Count == 0) continue;
-                Reserve?.Invoke(history.Key.Length);
-                commands.Add(history.Key, changes);
-                keys.Add((history.Key, changes.Min(change => Math.Min(change.LogMs, change.EarliestMs)) - 1));
+                commands.Add(history.Key, history.Changes.Where(HasId));
+
+                // Wrong clocks may have given a later change an earlier time.
+                foreach (var change in history.Changes.SkipWhile(change => !HasId(change)))
+                    sinceMs = Math.Min(sinceMs, Math.Min(change.LogMs, change.EarliestMs) - 1);
             }
         }
 
+        // A second scan reads the values, of only that prefix and time. The history may have lost keys meanwhile.
         var command = plan.Command = Refusals.OnlyOf(commands.NewestFirst, id, prefix);
-        if (command.Found < command.Stamp.Keys)
-            plan.Steps.Add(new UndoStep(prefix) { Obstacle = Refusals.Lacking(command, prefix) });
-        RequireComplete(plan, _ => true, "undoes the keys that were found");
-        foreach (var some in keys.Chunk(AtOnce))
+        await foreach (var (_, page) in histories.PagesAsync(new(HistoryScope.Prefix, command.Prefix) { SinceMs = Math.Max(0, sinceMs) }))
         {
-            var found = await Task.WhenAll(some.Select(key => histories.ReadAsync(key.Key, Math.Max(0, key.SinceMs))));
-            await AddAsync(plan, found, (history, current) => UndoOf(history, command, current));
+            foreach (var some in page.Keys.Where(history => history.Changes.Any(command.Has)).Chunk(AtOnce))
+                await AddAsync(plan, some, (history, current) => UndoOf(history, command, current));
         }
 
-        RequireComplete(plan, _ => true, plan.Written.Any() ? "undoes the other keys" : null);
+        if (plan.Steps.Count < command.Stamp.Keys)
+            plan.Steps.Insert(0, new UndoStep(prefix) { Obstacle = Refusals.Lacking(plan.Steps.Count, command, prefix) });
+        RequireComplete(plan, _ => true, plan.Written.Any() ? "undoes the keys that can be restored" : null);
         return plan;
+
+        bool HasId(RecordedChange change) => change.By.Stamp?.Id == id;
     }
 
     public async Task<UndoPlan> RollBackAsync(byte[] prefix, HistoryPoint point)
@@ -110,16 +115,13 @@ internal sealed class UndoPlanner(
     private UndoStep UndoOf(KeyHistory history, RecordedCommand command, ReadResult current)
     {
         var changes = history.Changes.ToList();
-        var last = changes.FindLastIndex(IsOwn);
-        if (last < 0) return new UndoStep(history.Key) { Obstacle = Obstacle.NoPredecessor(history.Key) };
+        var last = changes.FindLastIndex(command.Has);
 
         // A command that repeats a write after a lost reply changes the key twice.
-        var first = changes.FindLastIndex(last, change => !IsOwn(change)) + 1;
+        var first = changes.FindLastIndex(last, change => !command.Has(change)) + 1;
         var later = last < changes.Count - 1 && changes[^1].Kind != RecordedChangeKind.Baseline ? changes[^1] : null;
         var conflict = UndoStep.Matches(current, changes[last], nowMs) ? null : Obstacle.ChangedSince(history.Key, later);
         return UndoStep.Of(history, Verdict.Before(history, first), last + 1, current, conflict, nowMs);
-
-        bool IsOwn(RecordedChange change) => change.By.Stamp == command.Stamp && change.By.TokenName == command.By.TokenName;
     }
 
     /// <summary>Returns null for a key that has not changed since the point.</summary>
@@ -167,7 +169,9 @@ internal sealed class UndoPlanner(
         foreach (var (history, current) in keys.Zip(await read(Array.ConvertAll(keys, history => history.Key))))
         {
             if (current.Error != KvError.None) throw current.Failure;
-            if (stepOf(history, current) is { } step) plan.Steps.Add(step);
+            if (stepOf(history, current) is not { } step) continue;
+            Reserve?.Invoke(StepBytes + step.Key.Length + (step.Write?.Value.Length ?? 0));
+            plan.Steps.Add(step);
         }
     }
 

@@ -106,7 +106,7 @@ internal static class UndoRoutes
 
     private static KeyHistoryReader HistoriesOf(ApiRequest request) => new(
         request.Calls.Topology.Level, request.Calls.Topology.PartitionCount,
-        page => OnWorkerAsync(request, request.Calls.HistoryAsync(page, isKept: !page.OmitsValues)))
+        page => OnWorkerAsync(request, request.Calls.HistoryAsync(page, isKept: false)))
     {
         IncludesManual = true,
     };

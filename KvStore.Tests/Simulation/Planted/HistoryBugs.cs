@@ -36,7 +36,7 @@ internal static class HistoryBugs
         Undo(
             "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Undo/UndoStep.cs",
             "!old.IsLiveAt(nowMs)", "!old.Found"),
-        Judged("undo-ignores-count", "an incomplete command is refused", "KvStore.Daemon/Undo/UndoPlanner.cs", "command.Found < command.Stamp.Keys"),
+        Judged("undo-ignores-count", "an incomplete command is refused", "KvStore.Daemon/Undo/UndoPlanner.cs", "plan.Steps.Count < command.Stamp.Keys"),
         Judged(
             "rollback-enters-gap", "a time in a gap is refused", "KvStore.Daemon/Undo/Verdict.cs", "following?.Kind == RecordedChangeKind.Baseline"),
         Judged("history-ignores-tombstone", "a replaced tombstone is a baseline", Plan, "policy is { IsManual: true } && policy.Lineage is not null"),
