@@ -202,11 +202,14 @@ internal sealed class KeyHistoryTests(bool isCold)
         Next().ApplyWrite((ulong)_nowMs << 16, default, [Put("a/k", "manual")], note.Encode());
         Enable(manual, nested);
         foreach (var value in (string[])["1", "2", "3"]) Apply(Put("a/k", value));
+        Changes("a/k").ShouldBe(["Baseline manual", "Put 1", "Put 2", "Put 3"]);
         Enable(manual);
         Enable(manual, nested);
         Apply(Put("a/k", "4"));
         Next();
-        Changes("a/k").ShouldBe(["Put manual", "Baseline 3", "Put 4"]);
+        Changes("a/k").ShouldBe(["Baseline 3", "Put 4"]);
+        Page(HistoryScope.Key, "a/k", includesInherited: true).Keys[0].Changes.Select(change => change.ValueText)
+            .ShouldBe(["manual", "3", "4"]);
     }
 
     [Test]
@@ -321,10 +324,11 @@ internal sealed class KeyHistoryTests(bool isCold)
         store.ApplyEntry(payload);
     }
 
-    private KeyHistoryReply Page(HistoryScope scope, string prefix)
+    private KeyHistoryReply Page(HistoryScope scope, string prefix, bool includesInherited = false)
     {
         using var view = _store.PinBoth();
-        return new KeyHistoryPage(view, new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix)), ClockJumps.None, _nowMs, HistoryPolicies.None).Read();
+        var request = new KeyHistoryRequest(scope, Encoding.UTF8.GetBytes(prefix)) { IncludesInherited = includesInherited };
+        return new KeyHistoryPage(view, request, ClockJumps.None, _nowMs, HistoryPolicies.None).Read();
     }
 
     private KeyHistory History(string key) => Page(HistoryScope.Key, key).Keys.ShouldHaveSingleItem();

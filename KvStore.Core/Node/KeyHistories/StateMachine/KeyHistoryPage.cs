@@ -104,6 +104,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         _bytes += head.Key.Length;
         var skipped = Math.Max(0, head.Items.FindLastIndex(item => IsBefore(item, sinceMs)));
         var changes = head.Items[skipped..].ConvertAll(item => ChangeOf(head, item));
+        if (head.Form == HeadForm.Converted && !request.IncludesInherited)
+            changes = WithoutInherited(changes, Math.Max(0, head.InheritedItems - skipped), head.CompleteMs);
 
         // After a trim or a purge, the history begins with its first change.
         var first = changes[0];
@@ -117,6 +119,19 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
             IsManual = policy.IsManual,
             BeginsWithCreation = skipped + start == 0 && head.IsCreation(head.Items[0], first),
         };
+    }
+
+    /// <summary>Older callers expect no gap in a history of all changes. They get a baseline for the inherited ones.</summary>
+    private static List<RecordedChange> WithoutInherited(List<RecordedChange> changes, int inherited, long completeMs)
+    {
+        if (inherited > 0 && changes[inherited].Kind != RecordedChangeKind.Baseline)
+        {
+            inherited--;
+            changes[inherited] = changes[inherited] with { Kind = RecordedChangeKind.Baseline, By = Author.Unknown };
+        }
+
+        var isAbsent = changes[inherited] is { Kind: RecordedChangeKind.Baseline } baseline && !baseline.IsLiveAt(completeMs);
+        return changes[(isAbsent ? inherited + 1 : inherited)..];
     }
 
     private RecordedChange ChangeOf(KeyHistoryHead head, KeyHistoryItem item)
