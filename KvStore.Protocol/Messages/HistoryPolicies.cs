@@ -23,6 +23,9 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
     public const ulong MinForMs = 1_000;
     public const ulong MaxForMs = 36_500 * 86_400_000UL;
 
+    private const byte ManualFlag = 1;
+    private const byte LineageFlag = 2;
+
     /// <summary>In a partition: the entry since which it records these keys without a break.</summary>
     public ulong SinceIndex { get; init; }
 
@@ -60,7 +63,7 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
         return completeMs;
     }
 
-    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete, and optionally u8 1 = manual, lineage.</summary>
+    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete, and unless empty u8 flags, lineage.</summary>
     public static void Encode(ref WireWriter writer, HistoryPolicy policy)
     {
         writer.Bytes16(policy.Prefix.Span);
@@ -68,18 +71,24 @@ internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, u
         writer.UInt64(policy.ForMs);
         writer.UInt64(policy.SinceIndex);
         writer.UInt64((ulong)policy.CompleteMs);
-        if (policy.IsManual || policy.Lineage is not null) writer.Bool(policy.IsManual);
-        policy.Lineage?.Encode(ref writer);
+        var flags = (byte)((policy.IsManual ? ManualFlag : 0) | (policy.Lineage is null ? 0 : LineageFlag));
+        if (flags != 0) writer.UInt8(flags);
+        if (policy.Lineage is not (null or (0, []))) policy.Lineage.Encode(ref writer);
     }
 
-    public static HistoryPolicy Decode(ref WireReader reader) =>
-        new(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64())
+    public static HistoryPolicy Decode(ref WireReader reader)
+    {
+        var policy = new HistoryPolicy(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64())
         {
             SinceIndex = reader.ReadUInt64(),
             CompleteMs = (long)reader.ReadUInt64(),
-            IsManual = reader.Remaining > 0 && reader.ReadBool(),
-            Lineage = reader.Remaining > 0 ? PolicyLineage.Decode(ref reader) : null,
         };
+        var flags = reader.Remaining > 0 ? reader.ReadFlags(ManualFlag | LineageFlag) : 0;
+        var lineage = (flags & LineageFlag) == 0 ? null
+            : reader.Remaining > 0 ? PolicyLineage.Decode(ref reader)
+            : PolicyLineage.None;
+        return policy with { IsManual = (flags & ManualFlag) != 0, Lineage = lineage };
+    }
 }
 
 /// <summary>
