@@ -447,9 +447,9 @@ public sealed class KvNode : IPeerListener, IDisposable
         {
             _storage.FlushAll();
         }
-        catch (DiskException full) when (full.IsDiskFull)
+        catch (IOException cause) when (cause is DiskException { IsDiskFull: true } or WalFailedException)
         {
-            _seams.Log.Warn($"cannot flush the memtables at shutdown; the next start replays them from the WAL: {full.Message}");
+            _seams.Log.Warn($"cannot flush the memtables at shutdown; the next start replays them from the WAL: {cause.Message}");
         }
     }
 

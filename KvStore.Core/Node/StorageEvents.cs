@@ -25,6 +25,12 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
 
     public void OnFailed(Exception cause) => fatal(cause);
 
+    void IWalListener.OnFailed(Exception cause)
+    {
+        if (_isOpen) context.Storage().FlushGate.OnWalFailed(cause);
+        fatal(cause);
+    }
+
     public void OnCorruption(CorruptionException e, PartitionId? p)
     {
         context.Log.Warn(e.Message);
@@ -37,6 +43,7 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
     {
         foreach (var shard in replicaMap.Shards) shard.OnDurable();
         Replicas?.OnDurable(through);
+        if (_isOpen) context.Storage().FlushGate.OnDurable(through);
     }
 
     public void OnSegmentRecycled(IReadOnlyDictionary<PartitionId, LogIndex> through)

@@ -24,6 +24,7 @@ public sealed class RaftNode
     private readonly Election _election;
     private readonly LeaderRole _leadership;
     private readonly FollowerRole _followership;
+    private readonly Func<RaftConfiguration, bool> _appliesUnsynced;
     private long _nowMs;
 
     private HardState _takenHardState;
@@ -54,6 +55,7 @@ public sealed class RaftNode
         _takenRole = Role;
         _takenHardState = new HardState(hardState.Term, hardState.Vote, Commit);
         _takenCommit = applied;
+        _appliesUnsynced = options.AppliesUnsynced;
     }
 
     public ReplicaId Self => _state.Self;
@@ -70,6 +72,14 @@ public sealed class RaftNode
     public LogIndex Applied => _log.Applied;
 
     public LogIndex Durable => _log.Durable;
+
+    /// <summary>
+    /// The last entry that may be applied now. It falls when leadership ends. Only a leader applies ahead of its disk,
+    /// because a follower's term, truncations and salvaged writes may be unsynced, too.
+    /// </summary>
+    internal LogIndex Applicable => Commit > Durable && Role == RaftRole.Leader && _appliesUnsynced(Configuration)
+        ? _log.CommitBeforeUnsyncedConfiguration
+        : _log.DurableCommit;
 
     public RaftLog Log => _log.Entries;
 
@@ -117,7 +127,7 @@ public sealed class RaftNode
     /// <summary>Whether <see cref="TakeReady"/> has anything to give.</summary>
     public bool HasReady =>
         _leadership.HasWork || _outbox.Messages.Count > 0 || _leadership.ConfirmedReads.Count > 0 || _readsLost
-        || HardState != _takenHardState || _log.Applicable > _takenCommit || Role != _takenRole || Leader != _takenLeader;
+        || HardState != _takenHardState || Applicable != _takenCommit || Role != _takenRole || Leader != _takenLeader;
 
     /// <summary>
     /// Takes a message in. For an Append <paramref name="entries"/> are its entries, and the driver at once does to its log what the
@@ -236,7 +246,11 @@ public sealed class RaftNode
     }
 
     /// <summary>The state machine is at <paramref name="index"/>, which must have been offered by <see cref="RaftReady.CommitThrough"/>.</summary>
-    public void OnApplied(LogIndex index) => _log.RaiseApplied(index);
+    public void OnApplied(LogIndex index)
+    {
+        Invariant.Check(index <= Applicable);
+        _log.RaiseApplied(index);
+    }
 
     /// <summary>
     /// The driver applies a configuration entry (before it reports so by <see cref="OnApplied"/>). A leader that is not a voter any more
@@ -375,7 +389,7 @@ public sealed class RaftNode
             ready.MustPersistHardState = Term != _takenHardState.Term || _state.Vote != _takenHardState.Vote;
         }
 
-        ready.CommitThrough = _log.Applicable;
+        ready.CommitThrough = Applicable;
         ready.ReadsLost = _readsLost;
         ClearTaken();
     }
@@ -386,7 +400,7 @@ public sealed class RaftNode
         _leadership.ConfirmedReads.Clear();
         _leadership.NeedSnapshot.Clear();
         _takenHardState = HardState;
-        _takenCommit = _log.Applicable;
+        _takenCommit = Applicable;
         _takenRole = Role;
         _takenLeader = Leader;
         _readsLost = false;

@@ -59,4 +59,10 @@ public sealed class RaftOptions
 
     /// <summary>The size of entries that are appended but not committed. Beyond it, proposals are refused. One entry is always permitted.</summary>
     public long MaxUncommittedBytes { get; init; } = 16 << 20;
+
+    /// <summary>
+    /// Whether the leader of this group may apply committed entries that its own disk lacks. The driver must not
+    /// persist their effects before the entries.
+    /// </summary>
+    internal Func<RaftConfiguration, bool> AppliesUnsynced { get; init; } = _ => false;
 }

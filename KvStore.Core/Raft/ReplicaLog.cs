@@ -29,8 +29,19 @@ internal sealed class ReplicaLog
     /// <summary>The log is equal to that of the current leader up to this index, as far as the leader has shown.</summary>
     public LogIndex Matched { get; private set; }
 
-    /// <summary>Only entries that are durable on this replica may be applied.</summary>
-    public LogIndex Applicable => LogIndex.Min(Commit, Durable);
+    /// <summary>The last entry that is committed, and durable on this replica.</summary>
+    public LogIndex DurableCommit => LogIndex.Min(Commit, Durable);
+
+    /// <summary>The last committed entry before the first configuration that is not durable here.</summary>
+    public LogIndex CommitBeforeUnsyncedConfiguration
+    {
+        get
+        {
+            var last = Commit;
+            while (Entries.ConfigurationBefore(last.Next) is var found && found > Durable) last = found.Previous;
+            return last;
+        }
+    }
 
     /// <summary>A configuration is committed, but not applied here yet.</summary>
     public bool HasUnappliedConfiguration => Entries.ConfigurationBefore(Commit.Next) > Applied;
@@ -56,11 +67,7 @@ internal sealed class ReplicaLog
         if (index > Commit && Entries.Holds(index, term)) Commit = index;
     }
 
-    public void RaiseApplied(LogIndex index)
-    {
-        Invariant.Check(index <= Applicable);
-        Applied = LogIndex.Max(Applied, index);
-    }
+    public void RaiseApplied(LogIndex index) => Applied = LogIndex.Max(Applied, index);
 
     public void CompactThrough(LogIndex index)
     {

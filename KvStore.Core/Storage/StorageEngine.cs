@@ -42,6 +42,7 @@ public sealed class StorageEngine : IDisposable
         Chunks = new ChunkPool(options.MemTableBytes, options.PoisonFreedMemory);
         MemTables = new MemTableBudget(options.MemTableBytes, () => _flush?.Request(null));
         WriteController = new WriteController(clock, options);
+        FlushGate = new FlushGate(() => _flush!.Wake());
         Burst = new WriteBurst(scheduler, options.Level0BurstTables, WakeCompactions);
         Prefixes = new PrefixIndex(options.BlockCacheBytes / 16, WakeCompactions);
         _cache = new BlockCache(options.BlockCacheBytes, options.PoisonFreedMemory);
@@ -109,6 +110,8 @@ public sealed class StorageEngine : IDisposable
     internal MemTableBudget MemTables { get; }
 
     internal WriteController WriteController { get; }
+
+    internal FlushGate FlushGate { get; }
 
     internal WriteBurst Burst { get; }
 

@@ -31,7 +31,7 @@ public sealed class Timeline
         else
         {
             if (doer.Node != asked.Node) timeline.Until(doer.Arrived, StepKind.Way, asked.Node, to: doer.Node);
-            if (isWrite) timeline.AddWrite(doer, nodes.Where(node => node.Node != doer.Node).DefaultIfEmpty().MaxBy(node => node.Synced));
+            if (isWrite) timeline.AddWrite(doer, AwaitedDisks(doer, nodes));
             else timeline.AddGet(doer);
             if (doer.Node != asked.Node) timeline.Until(asked.Answered, StepKind.Way, doer.Node, to: asked.Node);
         }
@@ -39,20 +39,28 @@ public sealed class Timeline
         return [.. timeline._steps.OrderBy(step => step.AtUs)];
     }
 
-    /// <param name="primary">The node that ordered the write.</param>
-    /// <param name="follower">The first of the other nodes that had the write on disk. Together with the primary, it is a majority.</param>
-    private void AddWrite(in NodeTimes primary, in NodeTimes follower)
+    /// <summary>Returns the nodes whose syncs a write has waited for. A majority need not include the primary.</summary>
+    private static List<NodeTimes> AwaitedDisks(NodeTimes primary, List<NodeTimes> nodes)
     {
-        if (primary.Begun > 0) Until(primary.Synced > 0 ? Math.Min(primary.Begun, primary.Gathered) : primary.Begun, StepKind.Queue, primary.Node);
+        if (primary.Confirmed == 0) return [primary];
+        var followers = nodes.Where(node => node.Node != primary.Node && node.Synced > 0).OrderByDescending(node => node.Synced).ToList();
+        var isOvertaken = followers.Count > 1 && primary.Synced < Math.Min(primary.Confirmed, followers[1].Synced);
+        return isOvertaken ? followers[..2] : [primary, .. followers.Take(1)];
+    }
+
+    /// <param name="primary">The node that ordered the write.</param>
+    /// <param name="disks">The nodes that synced it in parallel.</param>
+    private void AddWrite(in NodeTimes primary, List<NodeTimes> disks)
+    {
+        var awaitsOwnSync = disks[0].Node == primary.Node && primary.Synced > 0;
+        if (primary.Begun > 0) Until(awaitsOwnSync ? Math.Min(primary.Begun, primary.Gathered) : primary.Begun, StepKind.Queue, primary.Node);
         var begun = _at;
-        if (primary.Synced > 0) Until(primary.Synced, StepKind.Fsync, primary.Node, records: primary.Records);
-        if (primary.Confirmed > 0 && follower.Synced > 0)
+        foreach (var disk in disks.Where(disk => disk.Synced > 0))
         {
-            // The follower works in parallel with the primary's fsync.
             var synced = _at;
             _at = begun;
-            Until(follower.Gathered, StepKind.Way, primary.Node, to: follower.Node);
-            Until(follower.Synced, StepKind.Fsync, follower.Node, records: follower.Records);
+            if (disk.Node != primary.Node) Until(disk.Gathered, StepKind.Way, primary.Node, to: disk.Node);
+            Until(disk.Synced, StepKind.Fsync, disk.Node, records: disk.Records);
             _at = Math.Min(_at, synced);
         }
 

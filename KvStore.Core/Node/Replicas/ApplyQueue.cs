@@ -95,9 +95,8 @@ internal sealed class ApplyQueue(
             ReadAhead(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited), payload.Length);
     }
 
-    /// <summary>Applies entries up to the given one, or up to the first that must wait.</summary>
-    /// <param name="through">An index that is committed, and durable on this node.</param>
-    public void Run(LogIndex through)
+    /// <summary>Applies entries as far as Raft allows, or up to the first that must wait.</summary>
+    public void Run()
     {
         if (IsHalted && _head is { IsRead: true, Corruption: null, MustReadAgain: false })
         {
@@ -105,7 +104,7 @@ internal sealed class ApplyQueue(
             Resume();
         }
 
-        if (!IsHalted && _head is not { IsRead: false }) Apply(through);
+        if (!IsHalted && _head is not { IsRead: false }) Apply();
         if (!IsStalled) _stalledSinceNs = 0;
         else if (_stalledSinceNs == 0) _stalledSinceNs = shard.NowNs;
         ReleasePayloads();
@@ -161,11 +160,12 @@ internal sealed class ApplyQueue(
         raft.AllowLeading();
     }
 
-    private void Apply(LogIndex through)
+    /// <summary>The limit is read for each entry, because a configuration can depose this leader.</summary>
+    private void Apply()
     {
         WaitsForCapacity = false;
         var left = 0;
-        for (var index = raft.Applied.Next; index <= through; index = index.Next)
+        for (var index = raft.Applied.Next; index <= raft.Applicable; index = index.Next)
         {
             if (left-- == 0)
             {
@@ -191,6 +191,7 @@ internal sealed class ApplyQueue(
                 return;
             }
 
+            if (index > raft.Durable) Context.Storage().FlushGate.Require(shard.Log.LastSubmitted);
             var isAwaited = writes.IsAwaited(index, term);
             if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome, feeds.Listener))
             {
@@ -277,7 +278,7 @@ internal sealed class ApplyQueue(
     /// <summary>The replicas that certainly hold an entry durably. If another leader committed it, only this replica is known.</summary>
     private NodeList HoldersOf(LogIndex index)
     {
-        var holders = default(NodeList).With(Context.Self.Value);
+        var holders = index <= raft.Durable ? default(NodeList).With(Context.Self.Value) : default;
         if (raft.Role != RaftRole.Leader) return holders;
         var group = raft.Configuration;
         foreach (var member in group.Voters)

@@ -309,7 +309,7 @@ internal sealed class Replica : IDisposable
             foreach (var replica in ready.NeedSnapshot) SendSnapshot(replica);
             foreach (var round in ready.ConfirmedReads) Reads.OnConfirmed(round);
             if (ready.ReadsLost) Reads.OnLost();
-            Apply(ready.CommitThrough);
+            Apply();
             Reads.OnApplied();
             Reads.StartRounds();
             Latches.Advance();
@@ -409,15 +409,15 @@ internal sealed class Replica : IDisposable
         if (_sender.NodeOf(to) is { IsNone: false } node) _snapshots.Send(Store, node, to, needed);
     }
 
-    private void Apply(LogIndex through)
+    private void Apply()
     {
-        if (!_flowControl.IsInstalling) Applies.Run(through);
+        if (!_flowControl.IsInstalling) Applies.Run();
     }
 
     /// <summary>Applies entries that were committed while nothing could be applied.</summary>
     public void ApplyCommitted()
     {
-        Apply(LogIndex.Min(_raft.Commit, _raft.Durable));
+        Apply();
         Reads.OnApplied();
     }
 

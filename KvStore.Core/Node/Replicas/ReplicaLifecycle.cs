@@ -1,5 +1,6 @@
 using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
@@ -212,6 +213,7 @@ internal sealed class ReplicaLifecycle(
             MaxReplayBytes = MaxReplayBytes,
             MaxStaleReplayBytes = () => Math.Max(MaxReplayBytes, store.EstimateBytes() / StaleReplayDivisor),
             PreVoteTimeoutMs = PreVoteTimeoutMs,
+            AppliesUnsynced = group => !QuorumZones.MayLieInOneOtherZone(context.Topology, context.Self, group),
         };
         var raft = recovery.Finish(options, replica, RaftConfiguration.Decode(store.Configuration), random.Fork());
         var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, new ReplicaStatus(store.Id));

@@ -32,7 +32,7 @@ namespace KvStore.Core.Node.Replicas;
 /// <see cref="PeerOutbox"/> until its own WAL has synced.
 /// </para>
 /// <para>
-/// When a quorum has the entry and it is durable locally, <see cref="ApplyQueue"/> applies it. That evaluates its conditions, and <see cref="ReplicaWrites"/>
+/// When any two disks have the entry, <see cref="ApplyQueue"/> applies it. That evaluates its conditions, and <see cref="ReplicaWrites"/>
 /// answers a strong write with the outcome. Its effects are only in the memtable, so a restart replays the log from the last flush.
 /// </para>
 /// </remarks>

@@ -18,6 +18,9 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
     private bool _isPosted;
     private bool _isClosed;
     private FlushJob? _job;
+
+    /// <summary>The job commits when the WAL is durable up to here.</summary>
+    private Lsn _requiredByJob;
     private long _bytesInJob;
     private long _awaitedBytes;
     private long _loggedBytes;
@@ -88,9 +91,9 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
         {
             Invariant.Check(!_isClosed);
             _trouble = null;
-            while (_job is not null && !HasStopped) Advance(() => []);
-            if (!HasStopped && Advance(() => engine.Partitions))
-                while (_job is not null && !HasStopped) Advance(() => []);
+            FinishJob();
+            if (!HasStopped) Advance(() => engine.Partitions);
+            FinishJob();
             tree.DeleteUnwanted();
 
             // Outside the lock, the flush thread tries again at once, and has no trouble until it fails, too.
@@ -114,6 +117,15 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
 
     private bool HasStopped => engine.HasFailed || _trouble is not null;
 
+    private void FinishJob()
+    {
+        while (_job is not null && !HasStopped)
+        {
+            engine.FlushGate.Wait(_requiredByJob);
+            Advance(() => []);
+        }
+    }
+
     /// <summary>Does one step. False if there is nothing to do.</summary>
     private bool Advance(Func<IEnumerable<PartitionStore>> partitions)
     {
@@ -123,6 +135,7 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
             if (_job is null) return false;
             _trouble = null;
             if (!_job.Step(stepBytes)) return true;
+            if (!engine.FlushGate.TryPass(_requiredByJob)) return false;
             Commit(_job);
             Volatile.Write(ref _awaitedBytes, 0);
             _job.Dispose();
@@ -151,6 +164,9 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
         foreach (var store in partitions)
             if (store.Freeze() is { } part) parts.Add(part);
         if (parts.Count == 0) return null;
+
+        // This is read after the freeze, because the shards apply further entries until then.
+        _requiredByJob = engine.FlushGate.Required;
         Volatile.Write(ref _bytesInJob, BytesOf(parts));
         engine.WriteController.OnFlushBegun(_bytesInJob);
         return new FlushJob(parts, () => engine.NewTables(forLevel0: true));

@@ -38,8 +38,8 @@ internal sealed class OutcomeCheck : IHistoryCheck
             var needed = write.IsStrong && !history.Replicas.Any(r => r.Partition == write.Partition && r.Applied.Term > write.Version.Term) ? 2 : 1;
             var sequencer = write.IsDetached ? write.Revision.Node : write.Primary;
             if (write.IsDetached && (write.IsStrong || write.Primary != 0)) yield return $"without a primary, and strong or of n{write.Primary}: {write}";
-            if (write.AckedBy.Distinct().Count() < needed || write.AckedBy.Count > MaxHolders || !write.AckedBy.Contains(sequencer))
-                yield return $"acked by too few, too many, or not by the primary n{write.Primary}: {write}";
+            if (write.AckedBy.Distinct().Count() < needed || write.AckedBy.Count > MaxHolders || !(write.IsStrong || write.AckedBy.Contains(sequencer)))
+                yield return $"acked by too few, too many, or fast and not by the primary n{write.Primary}: {write}";
         }
         else if (write.Outcome == Outcome.None || write.Error == KvError.None)
         {

@@ -53,6 +53,7 @@ internal sealed class RaftChecker
         var before = _seen.GetValueOrDefault((replica.Id, raft.Self));
         _committed[replica.Id] = LogIndex.Max(raft.Commit, _committed.GetValueOrDefault(replica.Id));
         _seen[(replica.Id, raft.Self)] = new Seen(node.Identity.Boot, raft.Term, raft.Commit, raft.Applied);
+        foreach (var unsynced in UnsyncedProblems(node, replica)) yield return unsynced;
         if (before.Boot == node.Identity.Boot)
         {
             if (raft.Term < before.Term) yield return $"its term went back from {before.Term} to {raft.Term}";
@@ -61,7 +62,6 @@ internal sealed class RaftChecker
             if (raft.Applied == before.Applied && raft.Role != RaftRole.Leader) yield break;
         }
 
-        if (raft.Applied > raft.Durable) yield return $"it applied {raft.Applied} and has only {raft.Durable} on its disk";
         if (raft.Applied > raft.Commit) yield return $"it applied {raft.Applied} and has committed {raft.Commit}";
         if (raft.Role == RaftRole.Leader)
         {
@@ -75,6 +75,20 @@ internal sealed class RaftChecker
         }
 
         if (AppliedProblem(replica) is { } problem) yield return problem;
+    }
+
+    /// <summary>Only a leader applies an entry that its WAL lacks. That is no configuration, and no flush stores it.</summary>
+    private IEnumerable<string> UnsyncedProblems(KvNode node, Replica replica)
+    {
+        var (raft, flushed) = (replica.Raft, replica.Store.Durable.Index);
+        if (raft.Applied <= raft.Durable) yield break;
+        var lack = $"and has only {raft.Durable} in its WAL";
+        if (_leaders.GetValueOrDefault((replica.Id, raft.Log.TermAt(raft.Applied)), node.Self) != node.Self)
+            yield return $"it applied {raft.Applied} as a follower {lack}";
+        if (raft.Configuration.Index > raft.Durable) yield return $"it applied configuration {raft.Configuration.Index} {lack}";
+
+        // The flush may learn of a sync before the replica does.
+        if (flushed > raft.Durable && replica.Shard.LogTimesOf(replica.Id, flushed) is null) yield return $"it flushed {flushed} {lack}";
     }
 
     /// <summary>The state machine: what was applied last at an index has one term and one log time on all replicas, forever.</summary>

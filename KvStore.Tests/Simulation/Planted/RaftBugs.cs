@@ -26,11 +26,10 @@ internal static class RaftBugs
         {
             Story = "RaftGoldenTests",
         },
-        new("leader-counts-unsynced", "the leader counts its own entry when it is durable, and applies it then",
+        new("leader-counts-unsynced", "the leader counts its own entry when it is durable",
             new PlantedEdit(
                 Leadership, "_replicator.MajorityIndex(state.Configuration, log.Durable)",
-                "_replicator.MajorityIndex(state.Configuration, log.Entries.LastIndex)"),
-            new PlantedEdit(ReplicaLog, "LogIndex.Min(Commit, Durable)", "Commit")),
+                "_replicator.MajorityIndex(state.Configuration, log.Entries.LastIndex)")),
         new("apply-before-commit", "only what is committed is applied",
             new PlantedEdit(ReplicaLog, "LogIndex.Min(Commit, Durable)", "Durable")),
         new("follower-acks-unsynced", "a follower acknowledges what is durable",

@@ -13,6 +13,9 @@ internal sealed class ClientNotes(SimCluster cluster, SeenHistory history, int n
     /// <summary>Is called with each read's result when it arrives.</summary>
     public Action<ObservedRead>? Shown { get; init; }
 
+    /// <summary>Is called with each write's result when it arrives.</summary>
+    public Action<ObservedWrite>? Answered { get; init; }
+
     public ushort PartitionOf(string key) => cluster.PartitionOf(key).Value;
 
     /// <summary>The last revision of a key that the client was told; none if it was told of none.</summary>
@@ -29,6 +32,7 @@ internal sealed class ClientNotes(SimCluster cluster, SeenHistory history, int n
     {
         if ((write.Outcome == Outcome.Applied || write.Error == KvError.ConditionFailed) && !write.Revision.IsNone) _known[write.Key] = write.Revision;
         history.Writes.Add(write);
+        Answered?.Invoke(write);
     }
 
     public void Add(ObservedPage page) => history.Pages.Add(page);

@@ -33,6 +33,7 @@ internal sealed class DiskFaults(SimCluster cluster)
         public bool Holds(string lane) => Fault.Kind switch
         {
             FaultKind.HungDisk => Lanes.Contains(lane),
+            FaultKind.HungWal => lane == "wal",
             FaultKind.StuckHeart => lane == HeartbeatLane,
             _ => false,
         };
@@ -75,7 +76,7 @@ internal sealed class DiskFaults(SimCluster cluster)
             case FaultKind.PowerCutInCall or FaultKind.PowerCutInStart:
                 disk.PowerCutAtStep = disk.Steps + fault.Amount;
                 break;
-            case FaultKind.StuckHeart or FaultKind.SlowDisk or FaultKind.SlowSync or FaultKind.HungDisk or FaultKind.FullDisk
+            case FaultKind.StuckHeart or FaultKind.SlowDisk or FaultKind.SlowSync or FaultKind.HungDisk or FaultKind.HungWal or FaultKind.FullDisk
                 or FaultKind.WriteError or FaultKind.SyncError or FaultKind.ReadError or FaultKind.DeadDisk:
                 _active.Add(new Trouble(active, fault.Kind == FaultKind.FullDisk ? disk.UsedBytes + ((long)fault.Amount << 10) : long.MaxValue));
                 Apply(fault.Node);

@@ -86,6 +86,11 @@ internal enum FaultKind
     /// <summary>The disk completes no call until the end.</summary>
     HungDisk,
 
+    /// <summary>
+    /// Only the WAL hangs, and a flush begins halfway. At the end the power goes off, for <see cref="Fault.Amount"/> ms.
+    /// </summary>
+    HungWal,
+
     /// <summary>The disk has <see cref="Fault.Amount"/> KiB left.</summary>
     FullDisk,
 

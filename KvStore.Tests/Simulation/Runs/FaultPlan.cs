@@ -75,6 +75,9 @@ internal static class FaultPlan
             FaultKind.Leave => fault with { Amount = random.Next(1, 1_000) },
             FaultKind.SlowDisk => fault with { Amount = random.Next(2, 600) },
             FaultKind.SlowSync => fault with { Amount = random.Next(100, 4_000) },
+
+            // After half a second, the node hands over its primaries.
+            FaultKind.HungWal => fault with { DurationMs = random.Next(20, 1_000), Amount = durationMs },
             FaultKind.FullDisk => fault with { Amount = random.Chance(1, 2) ? random.Next(4_000) : random.Next(200_000) },
             FaultKind.WriteError => fault with { Amount = random.Next(1, 200) },
             FaultKind.SyncError => fault with { Amount = random.Next(1, 100) },

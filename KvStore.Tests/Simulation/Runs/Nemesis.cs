@@ -159,8 +159,11 @@ internal sealed class Nemesis
             case FaultKind.Drift:
                 _cluster.ClockOf(node).DriftPpm = fault.Amount;
                 break;
-            case FaultKind.Flush when _cluster.IsUp(node):
-                _cluster[node].Storage.RequestFlush();
+            case FaultKind.Flush:
+                Flush(node);
+                break;
+            case FaultKind.HungWal:
+                _cluster.World.After(fault.DurationMs * NsPerMs / 2, () => Flush(node));
                 break;
             case FaultKind.Move:
                 Move(new Prng((ulong)fault.Amount));
@@ -190,6 +193,9 @@ internal sealed class Nemesis
         var (fault, node) = (active.Fault, active.Fault.Node);
         switch (fault.Kind)
         {
+            case FaultKind.HungWal:
+                GoDown(node, crash: true, fault.Amount);
+                break;
             case FaultKind.Pause when _cluster.SchedulerOf(node).Paused:
                 _cluster.SchedulerOf(node).Continue();
                 break;
@@ -202,6 +208,11 @@ internal sealed class Nemesis
         }
 
         if (fault.DurationMs > 0) Say($"end of {fault.Kind} n{node}");
+    }
+
+    private void Flush(int node)
+    {
+        if (_cluster.IsUp(node)) _cluster[node].Storage.RequestFlush();
     }
 
     /// <summary>Cuts the power as soon as a node plays the part.</summary>

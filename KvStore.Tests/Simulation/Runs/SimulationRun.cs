@@ -68,7 +68,7 @@ internal sealed class SimulationRun : IDisposable
         _etcdClients = new EtcdClients(_cluster, _etcd.History, new Prng(scenario.Seed ^ 0xE7CD), scenario.ValueBytes);
         var random = new Prng(scenario.Seed ^ 0xC11E_4715);
         for (var i = 1; i <= scenario.Clients; i++)
-            _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown },
+            _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown, Answered = OnAnswered },
                 random.Fork())
             { Acknowledged = _nemesis.OnAnswered });
     }
@@ -268,6 +268,11 @@ internal sealed class SimulationRun : IDisposable
         var isShownTooEarly = read.IsQuorum && !read.Version.IsNone
             && !_raft.HasCommitted(_cluster.Running, new PartitionId(read.Partition), new LogIndex(read.Version.Index));
         if (isShownTooEarly) Note("uncommitted", $"an uncommitted value is read: {read}");
+    }
+
+    private void OnAnswered(ObservedWrite write)
+    {
+        if (AckedByCheck.NamesUnsyncedPrimary(_cluster, write)) Note("acked-by", $"the primary had not synced it: {write}");
     }
 
     private void Look()

@@ -22,10 +22,13 @@ internal sealed class WriteAdmission(
 
     private NodeContext Context => shard.Context;
 
+    /// <summary>A write takes memory until it is committed, and until this node's WAL has it. Either can be later.</summary>
+    private bool IsMemoryFull =>
+        Math.Max(Volatile.Read(ref Context.UncommittedBytes), shard.Log.Wal.PendingBytes) > Context.Options.MaxNodeUncommittedBytes;
+
     /// <summary>Whether the leader can log Merge entries now. If not, the senders keep their writes and retry.</summary>
     public bool TakesMerges => raft.Role == RaftRole.Leader && !applies.IsHalted && !applies.IsFull && !followers.IsUndecided && Context.Clock.IsKnown
-        && Context.Storage().Pressure is not (WritePressure.DiskFull or WritePressure.Stall)
-        && Volatile.Read(ref Context.UncommittedBytes) <= Context.Options.MaxNodeUncommittedBytes;
+        && Context.Storage().Pressure is not (WritePressure.DiskFull or WritePressure.Stall) && !IsMemoryFull;
 
     /// <summary>Whether the leader can commit the renewal of a lease now.</summary>
     public bool TakesRenewals => raft.Role == RaftRole.Leader && raft.Log.TermAt(raft.Applied) == raft.Term && Context.Clock.IsKnown
@@ -53,8 +56,7 @@ internal sealed class WriteAdmission(
         // Bulk writers could otherwise outrun the trimming.
         if (write.NoteBytes > 0 && usage.KeyHistoryBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes)
             return WriteVerdict.Overloaded;
-        if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
-            return WriteVerdict.Overloaded;
+        if (pressure == WritePressure.Stall || IsMemoryFull) return WriteVerdict.Overloaded;
         return null;
     }
 
