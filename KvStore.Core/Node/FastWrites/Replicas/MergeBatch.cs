@@ -8,7 +8,11 @@ namespace KvStore.Core.Node.FastWrites.Replicas;
 /// The first detached writes of a list, as many as one message takes. The owner of the list takes them from it, and a thread that may wait for the disk reads
 /// them.
 /// </summary>
-internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeId author)
+/// <param name="durable">
+/// How far the WAL is synced, or null for all of it. If an unsynced write were merged and then lost in a crash, the next
+/// write could get the same time, and would count as merged.
+/// </param>
+internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeId author, Lsn? durable = null)
 {
     private const int MaxBytes = 1 << 20;
 
@@ -16,7 +20,11 @@ internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeI
     private const int MaxWrites = 256;
 
     private readonly List<(DetachedWrite Write, MergeHead Head)> _writes =
-        list.Front(MaxBytes, MaxWrites).ConvertAll(write => (write, new MergeHead(author, write.Time, write.Seen)));
+    [
+        .. list.Front(MaxBytes, MaxWrites)
+            .TakeWhile(write => durable is null || write.Lsn <= durable)
+            .Select(write => (write, new MergeHead(author, write.Time, write.Seen))),
+    ];
 
     public bool IsEmpty => _writes.Count == 0;
 

@@ -96,7 +96,7 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     public void SendTo(NodeId leader)
     {
         if (leader.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < TimeoutNs)) return;
-        var batch = new MergeBatch(id, writes, Context.Self);
+        var batch = new MergeBatch(id, writes, Context.Self, shard.Log.Durable);
         if (batch.IsEmpty) return;
         (_sentThrough, _sentNs) = (batch.LastTime, shard.NowNs);
         Context.LogReads.TryPost(id, 0, () =>
