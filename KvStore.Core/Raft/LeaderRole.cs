@@ -38,6 +38,8 @@ internal sealed class LeaderRole(RaftOptions options, RaftState state, ReplicaLo
     /// <summary>The first entry of the term is not in the log yet, so leadership cannot be handed over.</summary>
     public bool IsBeginning => _noOpPending;
 
+    public LogIndex Applicable => options.AppliesUnsynced(state.Configuration) ? log.CommitBeforeUnsyncedConfiguration : log.DurableCommit;
+
     public bool HasWork => _hasWork || _noOpPending || _reads.CanStart;
 
     /// <summary>

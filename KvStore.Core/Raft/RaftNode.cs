@@ -24,7 +24,6 @@ public sealed class RaftNode
     private readonly Election _election;
     private readonly LeaderRole _leadership;
     private readonly FollowerRole _followership;
-    private readonly Func<RaftConfiguration, bool> _appliesUnsynced;
     private long _nowMs;
 
     private HardState _takenHardState;
@@ -55,7 +54,6 @@ public sealed class RaftNode
         _takenRole = Role;
         _takenHardState = new HardState(hardState.Term, hardState.Vote, Commit);
         _takenCommit = applied;
-        _appliesUnsynced = options.AppliesUnsynced;
     }
 
     public ReplicaId Self => _state.Self;
@@ -77,9 +75,7 @@ public sealed class RaftNode
     /// The last entry that may be applied now. It falls when leadership ends. Only a leader applies ahead of its disk,
     /// because a follower's term, truncations and salvaged writes may be unsynced, too.
     /// </summary>
-    internal LogIndex Applicable => Commit > Durable && Role == RaftRole.Leader && _appliesUnsynced(Configuration)
-        ? _log.CommitBeforeUnsyncedConfiguration
-        : _log.DurableCommit;
+    internal LogIndex Applicable => Commit > Durable && Role == RaftRole.Leader ? _leadership.Applicable : _log.DurableCommit;
 
     public RaftLog Log => _log.Entries;
 

@@ -17,6 +17,7 @@ internal static class MetricTable
     [
         (NodeCondition.DiskFull, "disk_full"), (NodeCondition.SlowDisk, "slow_disk"), (NodeCondition.Starved, "starved"),
         (NodeCondition.Leaving, "leaving"), (NodeCondition.ClockWrong, "clock_wrong"), (NodeCondition.Drained, "drained"),
+        (NodeCondition.SlowerDisk, "slower_disk"),
     ];
 
     public static IEnumerable<SampledMetric> Rows => [.. Cluster, .. Replication, .. FastWrites, .. Maintenance, .. Clients, .. Coordination, .. Storage];

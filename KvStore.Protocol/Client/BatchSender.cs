@@ -17,19 +17,19 @@ internal readonly struct BatchSender(
     }
 
     /// <summary>
-    /// Retries the parts of a batch that were refused for lack of a quorum. The refusing node may itself be cut off, so, as with a single write, two other
-    /// nodes are tried first.
+    /// Retries the refused parts of a batch, as <see cref="RetryPolicy"/> does for a single write. A node that sees no
+    /// quorum may itself be cut off, so two others are tried. Under overload, the client backs off until the deadline.
     /// </summary>
-    public async ValueTask AskOthersAsync(ReadOnlyMemory<WriteOperation> operations, WriteResult[] results)
+    public async ValueTask RetryPartsAsync(ReadOnlyMemory<WriteOperation> operations, WriteResult[] results)
     {
-        for (var opinions = 0; opinions < RetryPolicy.SecondOpinions && !deadline.IsOver; opinions++)
+        var backoff = new RetryPolicy(hasEffect: true);
+        for (var retries = 0; !deadline.IsOver; retries++)
         {
-            int[] refused =
-            [
-                .. Enumerable.Range(0, results.Length)
-                    .Where(i => results[i] is { Outcome: Outcome.NotApplied, Retryable: true, Error: KvError.Unavailable or KvError.NoQuorum }),
-            ];
+            int[] refused = [.. Enumerable.Range(0, results.Length).Where(i => MayPass(results[i], retries))];
             if (refused.Length == 0) return;
+            var isOverloaded = refused.Any(i => results[i].Error == KvError.Overloaded);
+            if (isOverloaded && !await runner.TryPauseAsync(backoff.NextPauseMs(isOverloaded), deadline, cancellation).ConfigureAwait(false)) return;
+
             WriteOperation[] again = [.. refused.Select(i => operations.Span[i])];
             try
             {
@@ -54,4 +54,7 @@ internal readonly struct BatchSender(
             }
         }
     }
+
+    private static bool MayPass(in WriteResult part, int retries) => part is { Outcome: Outcome.NotApplied, Retryable: true }
+        && (part.Error == KvError.Overloaded || (part.Error is KvError.Unavailable or KvError.NoQuorum && retries < RetryPolicy.SecondOpinions));
 }

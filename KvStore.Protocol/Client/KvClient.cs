@@ -217,7 +217,7 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
         await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
         var sender = new BatchSender(this, _router, _runner, options, deadline, cancellation);
         var results = await sender.SendAsync(operations, size, perPartition).ConfigureAwait(false);
-        if (perPartition) await sender.AskOthersAsync(operations, results).ConfigureAwait(false);
+        if (perPartition) await sender.RetryPartsAsync(operations, results).ConfigureAwait(false);
         foreach (ref readonly var result in results.AsSpan()) Learn(result);
         return results;
     }

@@ -59,9 +59,19 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
                 throw reply.Error?.Code == KvError.InvalidRequest && FeatureLevelRefusal.Of(body, LevelAt(channel)) is { } refusal
                     ? new KvException(refusal, policy.OutcomeOf(reply))
                     : ToException(reply, policy.OutcomeOf(reply));
-            avoid = channel;
+
+            // Another node would only forward the write to the same primary.
+            avoid = IsPrimaryOverloaded(reply.Error) ? null : channel;
             if (pauseMs > 0) await Pause(pauseMs, cancellation).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Waits before a retry. Returns false if the caller has cancelled, or if no time would be left for it.</summary>
+    public async ValueTask<bool> TryPauseAsync(int pauseMs, Deadline deadline, CancellationToken cancellation)
+    {
+        if (deadline.RemainingMs < pauseMs + ShortestAttemptMs) return false;
+        await Pause(pauseMs, cancellation).ConfigureAwait(false);
+        return !cancellation.IsCancellationRequested;
     }
 
     /// <summary>Makes a single attempt, for requests that are addressed to one particular node.</summary>
@@ -101,6 +111,9 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
     private static bool IsOutsideCluster(ErrorReply? error) => error
         is { Code: KvError.NotInitialized }
         or { Code: KvError.Unavailable, Partition: null, Retryable: true, Outcome: not Outcome.Unknown };
+
+    private static bool IsPrimaryOverloaded(ErrorReply? error) =>
+        error is { Code: KvError.Overloaded, Outcome: Outcome.NotApplied, Leader: > 0 };
 
     private void Learn(ErrorReply? error, in Target target)
     {

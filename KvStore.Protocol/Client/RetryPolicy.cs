@@ -15,6 +15,9 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
     private const int FirstPauseMs = 4;
     private const int LongestPauseMs = 200;
 
+    // A queue does not drain within the shortest pauses, and each refusal costs the node CPU time.
+    private const int SkippedPausesUnderOverload = 3;
+
     private int _pauses;
     private int _opinions;
 
@@ -31,7 +34,7 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
         pauseMs = 0;
         Outcome = OutcomeOf(reply);
         if ((Outcome == Outcome.Unknown && !isRepeatable) || !MayPass(reply)) return false;
-        pauseMs = NextPauseMs();
+        pauseMs = NextPauseMs(reply.Error?.Code == KvError.Overloaded);
         return true;
     }
 
@@ -51,8 +54,10 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
         return error.Code is KvError.Unavailable or KvError.NoQuorum && (error.Retryable || error.Outcome == Outcome.Unknown) && _opinions++ < SecondOpinions;
     }
 
-    private int NextPauseMs()
+    /// <summary>Returns the next pause of an exponential backoff with jitter.</summary>
+    public int NextPauseMs(bool isOverloaded)
     {
+        if (isOverloaded) _pauses = Math.Max(_pauses, SkippedPausesUnderOverload);
         var pauseMs = Math.Min(LongestPauseMs, FirstPauseMs << Math.Min(_pauses++, 8));
         return Random.Shared.Next(pauseMs / 2, pauseMs + 1);
     }

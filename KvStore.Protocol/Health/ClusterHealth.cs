@@ -28,6 +28,7 @@ public sealed class ClusterHealth
     private readonly int _withMissing;
     private readonly HashSet<int> _undecided = [];
     private readonly int _refusingForSpace;
+    private readonly string[] _overloaded;
 
     /// <summary>How late records expire. Empty if they expire on time.</summary>
     private readonly string _expiryDelay;
@@ -128,6 +129,8 @@ public sealed class ClusterHealth
         }
 
         RolledBack = [.. answers.SelectMany(answer => answer.Status?.RolledBack ?? []).Distinct().Order(StringComparer.Ordinal)];
+        _overloaded = [.. answers.Where(answer => answer.Status is { IsOverloaded: true }).Select(answer => answer.Member.Name)];
+        if (_overloaded.Length > 0) Advice = $"{Advice} {Remedy.Overload}".TrimStart();
         if (RolledBack.Count > 0) Advice = $"{Advice} {OldCopy.Acknowledge}".TrimStart();
 
         // The reports are of different moments, so two nodes may each count a partition that has just moved.
@@ -224,7 +227,7 @@ public sealed class ClusterHealth
 
     public HealthLevel Level =>
         WithoutPrimary + _undecided.Count + _refusingForSpace > 0 || HasTwoClusters ? HealthLevel.Critical
-        : IsSound && RolledBack.Count + ZoneGaps.Count == 0 && !Members.Any(member => member.IsReturnRefused) ? HealthLevel.Healthy
+        : IsSound && RolledBack.Count + ZoneGaps.Count + _overloaded.Length == 0 && !Members.Any(member => member.IsReturnRefused) ? HealthLevel.Healthy
         : HealthLevel.Degraded;
 
     /// <summary>healthy, degraded or critical.</summary>
@@ -312,6 +315,7 @@ public sealed class ClusterHealth
         var silent = Members.Where(member => member is { Status: null, Failure.Length: > 0 }).Select(member => member.Member.Node).ToHashSet();
         if (Enumerable.Range(0, Topology.PartitionCount).Count(partition => !KeepsMajority(partition, silent)) is > 0 and var unconfirmed)
             return $"{unconfirmed} {of} may have lost their majority, because most of their replicas did not answer";
+        if (_overloaded.Length > 0) return $"the primaries on {Spoken.And(_overloaded)} are overloaded, and refuse some writes of the heaviest clients";
         if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would refuse strong writes after one more failure";
         if (MayLackReplicas) return "everything works, but a replacement may not have its replicas yet";
         if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";

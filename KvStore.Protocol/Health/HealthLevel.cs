@@ -12,7 +12,7 @@ public enum HealthLevel
     /// </summary>
     Healthy = 0,
 
-    /// <summary>Everything works, but a node is not healthy, a zone lacks replicas, or one more failure may do harm.</summary>
+    /// <summary>All partitions work, but a node is overloaded or not healthy, a zone lacks replicas, or one more failure may do harm.</summary>
     Degraded = 1,
 
     /// <summary>Some requests are refused.</summary>

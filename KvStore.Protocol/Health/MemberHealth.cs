@@ -25,6 +25,11 @@ public sealed class MemberHealth
     internal static readonly Finding SlowDisk = new(
         HealthState.Slow, "has a slow disk: fsync takes longer than 500 ms", "Check what else uses the disk, and whether the disk is healthy.");
 
+    /// <summary>The node can still make up a quorum, so hosts with unequal disks count as healthy.</summary>
+    internal static readonly Finding SlowerDisk = new(
+        HealthState.Balancing, "has a slow disk: fsync takes over four times as long as on its peers",
+        $"The other nodes lead instead. {SlowDisk.Advice}");
+
     private const string FreeDiskSpace = "Free some disk space there. The node then resumes automatically.";
     private const string MergedOnReconnect = "They are merged when it reconnects. Do not delete its data before that.";
 
@@ -308,6 +313,7 @@ public sealed class MemberHealth
                 HealthState.Full, Status is { FreeBytes: > 0 and var free } ? Text($"has a full disk: {free >> 20:N0} MiB are free") : "has a full disk",
                 FreeDiskSpace);
         if (condition.HasFlag(NodeCondition.SlowDisk)) yield return SlowDisk;
+        else if (condition.HasFlag(NodeCondition.SlowerDisk)) yield return SlowerDisk;
         if (condition.HasFlag(NodeCondition.Starved))
             yield return new Finding(
                 HealthState.Slow, "is starved of CPU or memory: it is stalled more than 20% of the time", "Check what else runs on its host.");

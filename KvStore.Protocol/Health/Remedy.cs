@@ -6,6 +6,8 @@ namespace KvStore.Protocol.Health;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Remedy
 {
+    internal const string Overload = "Clients write more than the cluster can store. 'kvctl top' names the heaviest ones.";
+
     /// <summary>
     /// The advice for a forced recovery that may have missed some nodes. Right after a start, or during an election, the cluster looks the same.
     /// </summary>

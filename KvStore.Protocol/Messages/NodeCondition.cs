@@ -28,4 +28,7 @@ public enum NodeCondition : uint
 
     /// <summary>An operator has drained it.</summary>
     Drained = 32,
+
+    /// <summary>Its disk works, but has been several times slower than those of most peers for seconds.</summary>
+    SlowerDisk = 64,
 }

@@ -197,6 +197,9 @@ public sealed partial record StatusReply
     /// <summary>How many removed replicas it keeps until current ones replace them.</summary>
     internal uint StaleReplicas { get; init; }
 
+    /// <summary>Whether it keeps refusing writes, because they would wait too long.</summary>
+    internal bool IsOverloaded { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -257,6 +260,7 @@ public sealed partial record StatusReply
         CopyReport.Encode(ref writer, Backup.Copy);
         writer.String(ConfiguredZone);
         writer.UInt32(StaleReplicas);
+        writer.Bool(IsOverloaded);
         writer.Complete();
     }
 
@@ -320,6 +324,7 @@ public sealed partial record StatusReply
             Backup = status.Backup with { Copy = CopyReport.Decode(ref reader) },
             ConfiguredZone = reader.ReadString(),
             StaleReplicas = reader.ReadUInt32(),
+            IsOverloaded = reader.ReadBool(),
         };
     }
 }

@@ -32,7 +32,7 @@ internal sealed class HungDiskTests
         cluster.World.RunUntil(() => cluster[other].LeaderOf(cluster.PartitionOf(Key)).Value is var leader && leader != 0 && leader != primary, 5 * Second)
             .ShouldBeTrue();
         cluster.World.RunUntil(() => writes.Concat(reads).All(reply => reply.IsDone), 3 * Second / 2).ShouldBeTrue(string.Join('\n', writes.Concat(reads)));
-        foreach (var write in writes) write.Error.ShouldNotBeNull(write.ToString()).Outcome.ShouldBe(Outcome.Unknown);
+        writes.Select(write => write.Error?.Outcome ?? write.Written.Outcome).ShouldBe([Outcome.Applied, Outcome.Unknown, Outcome.Applied, Outcome.Unknown]);
         foreach (var read in reads) read.Value.ShouldNotBeNull("a read is asked again");
 
         cluster.Timeline.Where(line => line.Contains("WARN slow fdatasync", StringComparison.Ordinal)).ShouldHaveSingleItem().ShouldContain($" n{primary} ");

@@ -271,6 +271,13 @@ internal sealed class SimCluster : IDisposable
         return this;
     }
 
+    /// <summary>Sets how long a sync of the WAL takes on each node, from node 1 on.</summary>
+    public SimCluster WithSyncs(params int[] ms)
+    {
+        for (var i = 0; i < ms.Length; i++) SchedulerOf(i + 1).SyncDelayNs = ms[i] * 1_000_000L;
+        return this;
+    }
+
     /// <summary>Sends a request to a node; the result is filled in when the reply comes.</summary>
     public SimReply Send(
         int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default, Author? author = null)

@@ -21,6 +21,9 @@ internal sealed class TraceTests
         using var cluster = NewCluster();
         var primary = cluster.LeaderOf(Key);
         cluster.SchedulerOf(primary).LaneDelays["wal"] = 300 * Millisecond;
+
+        // With two working followers, a strong write would not wait for the primary's disk.
+        cluster.SchedulerOf(OtherThan(primary)).IsHeld = lane => lane == "wal";
         var asked = askPrimary ? primary : OtherThan(primary);
         var steps = Traced(cluster, asked, mode, out var tookMs);
         tookMs.ShouldBeInRange(300, 700);
@@ -29,6 +32,17 @@ internal sealed class TraceTests
         steps.Where(step => step != slowest).ShouldAllBe(step => step.TookUs < 10_000, Shown(steps));
         steps.Any(step => step.Kind == StepKind.Way && step.Node == asked && step.To == primary).ShouldBe(!askPrimary, Shown(steps));
         LineOf(cluster, asked).ShouldContain($": fsync {slowest.TookUs / 1000} on sim{primary}");
+    }
+
+    [Test]
+    public void The_followers_sync_before_the_primary()
+    {
+        using var cluster = NewCluster();
+        var primary = cluster.LeaderOf(Key);
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["wal"] = (node == primary ? 400 : 50) * Millisecond;
+        var steps = Traced(cluster, primary, WriteMode.Strong, out _);
+        var slow = steps.Where(step => step.TookUs > 10_000).Select(step => (step.Kind, (int)step.Node));
+        slow.ShouldBe(Enumerable.Range(1, 3).Except([primary]).Select(node => (StepKind.Fsync, node)), ignoreOrder: true, Shown(steps));
     }
 
     [Test]

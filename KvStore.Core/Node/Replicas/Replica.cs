@@ -32,9 +32,9 @@ internal sealed class Replica : IDisposable
     private readonly FastDeletes _fastDeletes;
     private readonly LeaderTransfer _transfer;
     private readonly FollowerTracker _followers;
+    private readonly BacklogEntries _backlog;
     private ulong _lastTicks;
     private FirstPolicies _firstPolicies;
-    private long _uncommittedReported;
     private Term _durableTerm;
 
     public Replica(
@@ -67,6 +67,7 @@ internal sealed class Replica : IDisposable
         PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
         _fastDeletes = new FastDeletes(shard, store);
+        _backlog = new BacklogEntries(shard, raft);
         Latches = new Latches(shard, raft, log, Propose);
         PublishStatus();
     }
@@ -100,6 +101,8 @@ internal sealed class Replica : IDisposable
     public PinnedLog PinnedLog { get; }
 
     public LeaderTracker Leader { get; }
+
+    public bool LeadsQuorum => _raft.Role == RaftRole.Leader && !_followers.IsUndecided;
 
     public bool IsDirty { get; set; }
 
@@ -171,6 +174,7 @@ internal sealed class Replica : IDisposable
                 Applies.Prefetch(index, payload, isAwaited: !write.Fast);
                 write.LoggedNs = _shard.NowNs;
                 Status.LogTicks = ticks;
+                _backlog.Add(index, write);
                 Writes.Add(index, _raft.Term, ticks, write);
                 break;
             case ProposeResult.QuotaExceeded:
@@ -223,6 +227,7 @@ internal sealed class Replica : IDisposable
         {
             _raft.OnDurable(term, index);
             Writes.OnDurable(LogIndex.Min(index, _raft.Durable), Store, Context.Self, _shard.NowNs);
+            _backlog.Update(LeadsQuorum);
         }
 
         return isNewTerm || _raft.HasReady || _shard.MergeQueues.Find(Id) is not null;
@@ -317,7 +322,7 @@ internal sealed class Replica : IDisposable
 
         Feeds.Publish();
         if (_shard.MergeQueues.Find(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
-        ReportUncommitted(_raft.UncommittedBytes);
+        _backlog.Update(LeadsQuorum);
         PublishStatus();
     }
 
@@ -343,7 +348,7 @@ internal sealed class Replica : IDisposable
         Applies.OnStopped();
         Feeds.CloseAll();
         Leases.Reset();
-        ReportUncommitted(0);
+        _backlog.OnStopped();
     }
 
     public void Dispose() => Log.Dispose();
@@ -481,13 +486,6 @@ internal sealed class Replica : IDisposable
         ApplyCommitted();
         Interlocked.Increment(ref Context.Counters.SnapshotsInstalled);
         Context.Log.Info($"partition {Id.Value}: installed a snapshot at index {installed.Index}");
-    }
-
-    private void ReportUncommitted(long bytes)
-    {
-        if (bytes == _uncommittedReported) return;
-        Interlocked.Add(ref Context.UncommittedBytes, bytes - _uncommittedReported);
-        _uncommittedReported = bytes;
     }
 
     private void PublishStatus()

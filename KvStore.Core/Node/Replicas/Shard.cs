@@ -22,7 +22,8 @@ namespace KvStore.Core.Node.Replicas;
 /// </summary>
 /// <remarks>
 /// <para>
-/// The commit path begins when the coordinator queues a write. The shard delays it if flush or compaction is behind (<see cref="Admit"/>).
+/// The commit path begins when the coordinator queues a write. The shard refuses it under overload, and delays it if flush or compaction is
+/// behind (<see cref="Admit"/>).
 /// <see cref="Replica.OnWrite"/> then checks admission, gives the entry a timestamp, and proposes it to Raft. A write that is refused up to here has no
 /// index, and never has an effect.
 /// </para>
@@ -55,7 +56,7 @@ public sealed class Shard : IWorkItem
     private long _lastSliceNs;
     private long _oldestAtRiskNs;
     private readonly ShardTimer _timer;
-    private readonly ThrottledWrites _throttled = new();
+    private readonly ThrottledWrites _throttled;
     private readonly HeldRenewals _renewals = new();
     private bool _stopping;
     private bool _awaitsLog;
@@ -69,6 +70,8 @@ public sealed class Shard : IWorkItem
         Outbox = new PeerOutbox(context.Transport, context.Counters);
         Log = new ShardLog(context, _dirty);
         MergeQueues = new MergeQueues(this, _replicas);
+        Backlog = new WriteBacklog(new Prng((ulong)number));
+        _throttled = new ThrottledWrites(Backlog);
         _markDirty = MarkDirty;
         _timer = new ShardTimer(context.Scheduler, new WorkItem(() => Post(ShardEvent.Deadline)));
     }
@@ -83,6 +86,8 @@ public sealed class Shard : IWorkItem
     internal ShardLog Log { get; }
 
     internal MergeQueues MergeQueues { get; }
+
+    internal WriteBacklog Backlog { get; }
 
     internal ReplicationInterval Replication { get; } = new();
 
@@ -171,6 +176,7 @@ public sealed class Shard : IWorkItem
         NowNs = Context.Clock.BootTimeNs;
         Volatile.Write(ref _lastSliceNs, NowNs);
         _appliesLeft = MaxAppliesPerSlice;
+        Backlog.BaseWriteNs = Context.BaseWriteNs;
         for (var taken = 0; taken < MaxEventsPerSlice && _queue.TryDequeue(out var item); taken++)
         {
             if (_stopping) Refuse(item);
@@ -309,8 +315,9 @@ public sealed class Shard : IWorkItem
             _renewals.Add(write, NowMs);
             _timer.Add(_renewals.DueMs);
         }
-        else if (!Context.Storage().TryPaceWrite(write.EntryLength, out var pauseNs))
+        else if (!TryAdmit(write, out var pauseNs))
         {
+            Context.Overload.OnRefusal(NowNs);
             _limits.ReleaseWrite(write.EntryLength);
             Refuse(write, WriteVerdict.Overloaded);
         }
@@ -324,6 +331,19 @@ public sealed class Shard : IWorkItem
             _throttled.Add(write, NowNs + pauseNs);
             _timer.Add(_throttled.NextCheckMs(NowNs));
         }
+    }
+
+    /// <summary>Returns false if the write belongs to a heavy flow, and would wait too long.</summary>
+    private bool TryAdmit(PendingWrite write, out long pauseNs)
+    {
+        pauseNs = 0;
+        if (write.Flow is { } flow)
+        {
+            if (Backlog.Refuses(flow, write.EntryLength, NowNs) && _replicas.GetValueOrDefault(write.Partition) is { LeadsQuorum: true }) return false;
+            write.Ticket = Backlog.TicketFor(flow, write.EntryLength, NowNs);
+        }
+
+        return Context.Storage().TryPaceWrite(write.EntryLength, out pauseNs) || write.Flow is not { } own || !Backlog.IsHeavy(own);
     }
 
     private void Take(PendingWrite write)

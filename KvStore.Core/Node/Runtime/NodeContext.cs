@@ -120,6 +120,11 @@ internal sealed class NodeContext
     /// <summary>Called on the shard's thread when a scrub entry is applied. The given node wants the digest of the replica's current state.</summary>
     public Action<PartitionStore, NodeId>? ScrubRequested { get; set; }
 
+    /// <summary>How long a write takes on these disks and links if it waits in no queue. Any thread.</summary>
+    public long BaseWriteNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    public OverloadPeriod Overload { get; } = new();
+
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();
 

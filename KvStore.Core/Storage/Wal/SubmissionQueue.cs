@@ -24,12 +24,17 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
     private Exception? _failure;
     private long _pendingBytes;
     private long _oldestSinceNs;
+    private long _lastSyncEndNs;
+    private long _previousSyncEndNs;
     private ulong _lastSubmitted;
 
     public long PendingBytes => Volatile.Read(ref _pendingBytes);
 
     /// <summary>0 when nothing is pending.</summary>
     public long OldestPendingSinceNs => Volatile.Read(ref _oldestSinceNs);
+
+    /// <summary>When the sync before the last completed one ended.</summary>
+    public long PreviousSyncEndNs => Volatile.Read(ref _previousSyncEndNs);
 
     public Lsn LastSubmitted => new(Volatile.Read(ref _lastSubmitted));
 
@@ -105,6 +110,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         lock (_lock)
         {
             _writing = null;
+            (_previousSyncEndNs, _lastSyncEndNs) = (_lastSyncEndNs, clock.BootTimeNs);
             _pendingBytes -= batch.Body.Length;
             if (_sealed.TryPeek(out var next)) _oldestSinceNs = next.SinceNs;
             else _oldestSinceNs = _gathering.Records > 0 ? Math.Max(1, _gathering.SinceNs) : 0;

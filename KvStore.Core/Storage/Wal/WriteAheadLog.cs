@@ -42,6 +42,15 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>Returns how long the oldest pending batch has waited for its sync at <paramref name="nowNs"/>, or 0 if nothing is pending.</summary>
     public long PendingSyncNs(long nowNs) => OldestPendingSinceNs is not 0 and var sinceNs ? Math.Max(0, nowNs - sinceNs) : 0;
 
+    /// <summary>
+    /// Returns the part of <see cref="PendingSyncNs"/> that the disk's latency explains: a record waits for the sync in
+    /// progress, and then for its own.
+    /// </summary>
+    internal long DiskWaitNs(long nowNs) => Math.Max(0, PendingSyncNs(nowNs) - QueueWaitNs);
+
+    /// <summary>The rest of <see cref="PendingSyncNs"/>. It grows when more is submitted than the disk can write.</summary>
+    internal long QueueWaitNs => OldestPendingSinceNs is not 0 and var sinceNs ? Math.Max(0, _queue.PreviousSyncEndNs - sinceNs) : 0;
+
     /// <summary>Bytes of the segment files that hold the log.</summary>
     public long SizeBytes => _segments.Bytes;
 

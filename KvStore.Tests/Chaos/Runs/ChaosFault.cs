@@ -17,7 +17,7 @@ internal enum ChaosFaultKind
     /// <summary>kill -9 of all nodes at once.</summary>
     KillAll,
 
-    /// <summary>The same, and what their disks have not synced is lost.</summary>
+    /// <summary>The same after <see cref="ChaosFault.Amount"/> ms, and what their disks have not synced is lost.</summary>
     PowerCut,
 
     /// <summary>kill -9 and start at once, one node after the other, every <see cref="ChaosFault.Amount"/> ms.</summary>

@@ -169,6 +169,7 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
             case ChaosFaultKind.KillAll:
                 return Hold(cluster.Nodes);
             case ChaosFaultKind.PowerCut:
+                stop.WaitHandle.WaitOne(fault.Amount);
                 var nodes = cluster.Nodes;
                 var start = Hold(nodes);
                 Parallel.ForEach(nodes, each => each.Disk.LosePower());

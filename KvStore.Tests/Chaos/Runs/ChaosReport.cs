@@ -36,6 +36,8 @@ internal sealed record ChaosReport(
             text.AppendLine(CultureInfo.InvariantCulture, $"{kind.Key,-22}{kind.Count(w => w.IsApplied),10}{kind.Count(IsMet),11}"
                 + $"{kind.Count(w => w.Outcome == Outcome.NotApplied && !IsMet(w)),10}{kind.Count(w => w.Outcome == Outcome.Unknown),10}");
         text.AppendLine(CultureInfo.InvariantCulture, $"fast writes acknowledged and cut by a new leader: {Cut}");
+        var early = History.Writes.Count(w => w is { IsApplied: true, IsStrong: true } && !w.AckedBy.Contains(w.Primary));
+        text.AppendLine(CultureInfo.InvariantCulture, $"strong writes acknowledged before the primary's sync: {early}");
         AppendFates(text);
         text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"{"reads",-22}{"answered",10}");
         foreach (var kind in History.Reads.GroupBy(r => $"{r.Consistency.Name()} {(r.IsScan ? "scan, per key" : "get")}")

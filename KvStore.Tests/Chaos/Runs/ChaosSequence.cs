@@ -31,6 +31,7 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
         new("interrupted-moves", 64, s_victims.Length * s_moments.Length, (round, _) => Interrupted(round)),
         new("splits", 16, 1, (_, seconds) => Splits(seconds * 1_000)) { IsOfSplits = true },
         new("restarts", 16, 10, (round, _) => Restarts(s_aloneMs[round % s_aloneMs.Length])),
+        new("hung-disks", 16, 10, (_, _) => [PowerCutInHang()]),
         Locks,
     ];
 
@@ -57,6 +58,10 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
         [Fault(ChaosFaultKind.KillAll, DownMs)],
         [Fault(ChaosFaultKind.PowerCut, DownMs)],
     ];
+
+    /// <summary>The power fails while a primary answers from its followers' disks, shortly before it would hand over.</summary>
+    private static ChaosFault[] PowerCutInHang() =>
+        [Fault(ChaosFaultKind.SlowDisk, DownMs) with { Amount = DownMs }, Fault(ChaosFaultKind.PowerCut, DownMs) with { Amount = 450 }];
 
     /// <summary>If it hits one node, that is the one that leads most.</summary>
     private static ChaosFault Fault(ChaosFaultKind kind, int durationMs) => new(kind, durationMs, ChaosFault.WhoLeadsMost, 1);

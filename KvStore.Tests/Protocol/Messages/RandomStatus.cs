@@ -53,6 +53,7 @@ internal static class RandomStatus
         RebuildNotes = RandomList(r, 3, m => new RebuildNote(U16(m), Text(m), U16(m) % 2 == 0)),
         ConfiguredZone = Text(r),
         StaleReplicas = U16(r),
+        IsOverloaded = U16(r) % 2 == 0,
         FreeBytes = U64(r),
         ReserveBytes = U64(r),
         Differing = RandomList(r, 3, U16),

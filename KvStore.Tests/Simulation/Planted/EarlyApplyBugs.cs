@@ -25,7 +25,7 @@ internal static class EarlyApplyBugs
         new("follower-applies-early", "a follower applies only what its WAL has synced",
             new PlantedEdit(RaftNode, "Commit > Durable && Role == RaftRole.Leader", "Commit > Durable")),
         new("configuration-applied-early", "a configuration is applied when the WAL has synced it",
-            new PlantedEdit(RaftNode, "_log.CommitBeforeUnsyncedConfiguration", "Commit"))
+            new PlantedEdit("KvStore.Core/Raft/LeaderRole.cs", "log.CommitBeforeUnsyncedConfiguration", "log.Commit"))
         {
             Story = "A_configuration_waits_for_the_WAL",
         },

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
@@ -22,6 +23,8 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private const long RememberedNs = 10_000_000_000;
 
     private readonly LoopLagDetector _loopLag = new(context.Options.HeartbeatNs);
+    private readonly SlowerDiskDetector _slowerDisk = new();
+    private readonly List<long> _peerTimesNs = [];
     private long _slowDiskUntilNs;
     private long _starvedUntilNs;
     private uint _condition;
@@ -42,6 +45,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         var condition = NodeCondition.None;
         if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
         if (nowNs < _slowDiskUntilNs) condition |= NodeCondition.SlowDisk;
+        else if (_slowerDisk.IsSlower) condition |= NodeCondition.SlowerDisk;
         if (nowNs < _starvedUntilNs) condition |= NodeCondition.Starved;
         if (context.Leaving) condition |= NodeCondition.Leaving;
         if (context.Drained) condition |= NodeCondition.Drained;
@@ -49,6 +53,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         LogOnset(condition & ~Condition);
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
+        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs));
     }
 
     private void LogOnset(NodeCondition begun)
@@ -57,15 +62,48 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
             context.Log.Warn($"the disk of the data directory is full: less than {context.Storage().ReservedSpaceBytes >> 20} MiB are free. Free some space");
         if (begun.HasFlag(NodeCondition.SlowDisk))
             context.Log.Warn($"slow fdatasync: the WAL has waited over {SlowSyncNs / 1_000_000} ms. Check the disk of the data directory");
+        if (begun.HasFlag(NodeCondition.SlowerDisk))
+            context.Log.Warn("slow disk: fdatasync takes over four times as long as on the peers, so this node transfers its leadership");
     }
 
     private void ExamineLog(long nowNs)
     {
         var durable = log.Durable;
-        var waitNs = log.PendingSyncNs(nowNs);
+        var waitNs = log.DiskWaitNs(nowNs);
         if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
         if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
+        if (durable != _lastSeen.Durable) CompareDisks(nowNs);
         _lastSeen = (durable, waitNs);
+    }
+
+    private void CompareDisks(long nowNs)
+    {
+        if (context.SyncTimes.Read(nowNs) is not (> 0 and var syncNs)) return;
+        var isOverloaded = context.Overload.IsSustained(nowNs);
+        _peerTimesNs.Clear();
+        foreach (var peer in peers.Values)
+        {
+            if (peer is not { Alive: true, SyncNs: > 0 }) continue;
+            _peerTimesNs.Add(SlowerDiskDetector.LimitBeside(peer.SyncNs, peer.RoundTrips.Read(nowNs)));
+            isOverloaded |= peer.Report is { IsOverloaded: true };
+        }
+
+        _slowerDisk.Add(syncNs, CollectionsMarshal.AsSpan(_peerTimesNs), isOverloaded, nowNs);
+    }
+
+    /// <summary>Returns the time of the slowest peer that a quorum may need. Each quorum can do without one peer.</summary>
+    private long FollowerWriteNs(long nowNs)
+    {
+        var dispensable = 1;
+        _peerTimesNs.Clear();
+        foreach (var peer in peers.Values)
+        {
+            if (peer.Alive) _peerTimesNs.Add(peer.SyncNs + peer.RoundTrips.Read(nowNs));
+            else dispensable = 0;
+        }
+
+        _peerTimesNs.Sort();
+        return _peerTimesNs.Count == 0 ? 0 : _peerTimesNs[Math.Max(0, _peerTimesNs.Count - 1 - dispensable)];
     }
 
     private long NearestNs(long nowNs)

@@ -153,8 +153,8 @@ internal sealed class LeaderBalancer(
     /// elsewhere would wait as long for a quorum, and its election would stop the partition for several slow syncs.
     /// </summary>
     private bool StaysInZone(PeerState peer, PeerState? third) => ZoneAdvantageOf(peer) < 0
-        && localHealth.Condition is NodeCondition.None or NodeCondition.SlowDisk
-        && third is { Alive: true, Condition: NodeCondition.None or NodeCondition.SlowDisk }
+        && third is { Alive: true }
+        && ((localHealth.Condition | third.Condition) & ~(NodeCondition.SlowDisk | NodeCondition.SlowerDisk)) == NodeCondition.None
         && ZoneAdvantageOf(third) == 0;
 
     private bool TryTransfer(ReplicaStatus status, NodeCondition avoiding)

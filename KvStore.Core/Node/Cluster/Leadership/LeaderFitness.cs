@@ -13,15 +13,19 @@ public readonly record struct LeaderFitness(NodeCondition Condition, long RoundT
 
     private long WriteNs => RoundTripNs + SyncNs;
 
+    /// <summary>A node whose disk is only slower than others still leads better than one with a fault.</summary>
+    private NodeCondition Faults => Condition & ~NodeCondition.SlowerDisk;
+
     private bool TakesWrites =>
-        (Condition & ~(NodeCondition.SlowDisk | NodeCondition.Starved | NodeCondition.ClockWrong | NodeCondition.Drained)) == NodeCondition.None;
+        (Faults & ~(NodeCondition.SlowDisk | NodeCondition.Starved | NodeCondition.ClockWrong | NodeCondition.Drained)) == NodeCondition.None;
 
     /// <summary>
     /// Whether this node must take over at once: it is healthy, and the leader is unhealthy or needs several times as long for a write. If all nodes are
     /// unhealthy, any node that accepts writes is better than a leader whose disk is full.
     /// </summary>
     public bool MustReplace(LeaderFitness leader) => Condition == NodeCondition.None
-        ? leader.Condition != NodeCondition.None || leader.WriteNs > (4 * WriteNs) + (4 * NoiseNs)
+        ? leader.Faults != NodeCondition.None || leader.WriteNs > (leader.Condition == NodeCondition.None ? 4 * (WriteNs + NoiseNs) : 2 * WriteNs)
+        : Faults == NodeCondition.None ? leader.Faults != NodeCondition.None
         : TakesWrites && leader.Condition.HasFlag(NodeCondition.DiskFull);
 
     /// <summary>Whether this node may take over from a healthy leader.</summary>

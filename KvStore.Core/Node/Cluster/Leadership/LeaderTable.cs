@@ -33,7 +33,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     /// <summary>Updates this node's claims to the partitions that it leads now.</summary>
     public void Claim(long now)
     {
-        var stallNs = log.PendingSyncNs(now);
+        var stallNs = log.DiskWaitNs(now);
         foreach (var held in replicaMap.All)
         {
             var status = held.Status;
@@ -104,7 +104,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     public void Rebalance(long now)
     {
         balancer.BeginRound(now);
-        var stallNs = log.PendingSyncNs(now);
+        var stallNs = log.DiskWaitNs(now);
         foreach (var held in replicaMap.All)
         {
             balancer.CheckFailback(held.Status, now);

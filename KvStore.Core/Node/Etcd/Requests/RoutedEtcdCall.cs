@@ -234,9 +234,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         var note = hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
         var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
         write.Latch = latch;
-        if (Shard.TryPostWrite(write)) return true;
-        write.Release();
-        return false;
+        return TryPost(Shard, write);
     }
 
     private void Release(Latch? latch)

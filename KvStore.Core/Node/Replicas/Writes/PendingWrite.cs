@@ -159,6 +159,12 @@ public sealed class PendingWrite
     /// <summary>Whether a fast delete found a record when the leader accepted it.</summary>
     public bool Existed { get; internal set; }
 
+    /// <summary>Null if the write passes any overload, as renewals and the node's own writes do.</summary>
+    internal WriteFlow? Flow { get; set; }
+
+    /// <summary>Set when the shard has admitted a write that has a <see cref="Flow"/>.</summary>
+    internal WriteBacklog.Ticket? Ticket { get; set; }
+
     /// <summary>The granted latch under which the write was computed, if it was.</summary>
     internal Latch? Latch { get; set; }
 

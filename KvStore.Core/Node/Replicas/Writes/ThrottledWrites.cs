@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// The writes of one shard that wait because flush or compaction is behind, in order. They keep their place in the shard's queue, so their number and
 /// bytes are bounded. Only the shard uses this.
 /// </summary>
-internal sealed class ThrottledWrites
+internal sealed class ThrottledWrites(WriteBacklog backlog)
 {
     /// <summary>Shorter pauses are skipped. They add up, and a later write waits for all of them.</summary>
     private const long ShortestPauseNs = NsPerMs;
@@ -25,7 +25,11 @@ internal sealed class ThrottledWrites
     public bool MustWait(long pauseNs, bool isFull) => isFull || pauseNs >= ShortestPauseNs || _queue.Count > 0;
 
     /// <param name="dueNs">The time at which the write may proceed, in ns since boot.</param>
-    public void Add(PendingWrite write, long dueNs) => _queue.Enqueue((dueNs, write));
+    public void Add(PendingWrite write, long dueNs)
+    {
+        _queue.Enqueue((dueNs, write));
+        if (write.Ticket is { } ticket) backlog.Add(ticket);
+    }
 
     /// <summary>
     /// Takes the first write if its pause is over. While the engine is full, a write waits up to a second longer, and then the replica refuses it.
@@ -35,6 +39,9 @@ internal sealed class ThrottledWrites
         write = null;
         if (!_queue.TryPeek(out var next) || next.DueNs > nowNs - (isFull ? LongestOverdueNs : 0)) return false;
         write = _queue.Dequeue().Write;
+
+        // It counts again if its replica logs it.
+        if (write.Ticket is { } ticket) backlog.Remove(ticket);
         return true;
     }
 }

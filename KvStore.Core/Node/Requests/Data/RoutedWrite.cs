@@ -116,9 +116,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[(start - sizeof(ushort))..], (ushort)_operations);
         encoded.CopyTo(write.Payload[start..]);
         note.CopyTo(write.Payload[^note.Length..]);
-        if (shard.TryPostWrite(write)) return true;
-        write.Release();
-        return false;
+        return TryPost(shard, write);
     }
 
     protected override void OnApplied(in WriteEnd end)

@@ -1,4 +1,6 @@
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -30,6 +32,15 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
     /// <summary>Creates a strong write of a system record, which completes this request.</summary>
     protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition) =>
         PendingWrite.Of([new WriteOperation(kind, key.ToArray(), value.ToArray(), Condition: condition)], Partition, isSystem: true, DeadlineNs, this);
+
+    /// <summary>Queues a client's write at its shard. If the queue is full, it releases the write, and returns false.</summary>
+    protected bool TryPost(Shard shard, PendingWrite write)
+    {
+        if (!write.IsRenewal && !write.IsSystem) write.Flow = WriteFlow.Of(Client.Host, FlowAuthor, WriteEntry.TakesSpace(write.Payload));
+        if (shard.TryPostWrite(write)) return true;
+        write.Release();
+        return false;
+    }
 
     protected abstract void OnApplied(in WriteEnd end);
 
@@ -66,9 +77,11 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                     hasEffect: true, Partition) with
                 { Advice = "send it with a new id" });
                 break;
+            case WriteVerdict.Overloaded when write is { IsDetached: true }:
+                EndWithError(KvError.Overloaded, $"too many fast writes on {NodeName} wait to be applied or merged");
+                break;
             case WriteVerdict.Overloaded:
-                EndWithError(KvError.Overloaded,
-                    write is { IsDetached: true } ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
+                EndWithError(KvError.Overloaded, "too many writes are queued", leader: Coordinator.ThisNode.LeaderOf(Partition));
                 break;
             case WriteVerdict.TooManyLeases:
                 EndWithError(

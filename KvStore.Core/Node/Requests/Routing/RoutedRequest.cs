@@ -144,6 +144,12 @@ internal abstract class RoutedRequest
         _ => _author,
     };
 
+    /// <summary>The author by which an overloaded primary tells the writers of one host apart. Null if there is none.</summary>
+    protected Author? FlowAuthor =>
+        _author is null or { Kind: AuthorKind.Anonymous } || !IsWrite || Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention ? null
+        : _author.IsManual ? _author with { WriteOrigin = WriteOrigin.Program }
+        : _author;
+
     /// <inheritdoc cref="NodeTimes.Begun"/>
     protected long BegunNs { get; set; }
 
@@ -175,7 +181,7 @@ internal abstract class RoutedRequest
         {
             if (_ended) return true;
             var buffer = SpareBuffers.Rent();
-            ForwardCodec.WriteAuthor(buffer, Author);
+            ForwardCodec.WriteAuthor(buffer, Author ?? FlowAuthor);
             ForwardCodec.WriteRequest(buffer, to, Type, DeadlineNs - nowNs, Client, _body.Span);
             var sent = sender.Send(next, PeerFrame.Forward, id, buffer, Client) == KvError.None;
             SpareBuffers.Return(buffer);

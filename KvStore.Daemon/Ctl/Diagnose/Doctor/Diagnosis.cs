@@ -32,6 +32,8 @@ internal static class Diagnosis
         if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
         foreach (var finding in OfBackups(cluster, now)) yield return finding;
         foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
+        foreach (var member in cluster.Members.Where(member => member.Findings.Contains(MemberHealth.SlowerDisk)))
+            yield return new($"{member.Member.Name} {MemberHealth.SlowerDisk.What}", MemberHealth.SlowerDisk.Advice);
         if (cluster.Topology.IsPaused) yield return new(StatusDocument.Paused, StatusDocument.PausedAdvice);
         if (cluster.Topology.Restore.IsRunning) yield return new(StatusDocument.Restoring, StatusDocument.RestoringAdvice);
         foreach (var host in SharedHosts.Of(cluster.Topology))

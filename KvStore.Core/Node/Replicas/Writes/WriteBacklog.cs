@@ -1,0 +1,114 @@
+using System.Runtime.InteropServices;
+using KvStore.Core.Primitives;
+
+namespace KvStore.Core.Node.Replicas.Writes;
+
+/// <summary>
+/// Admission by waiting time. It counts the writes that one shard has admitted and not completed. While writes complete
+/// late, it limits this backlog to what the shard completes within the target wait, and refuses the heaviest flows
+/// first. docs/decisions/045-admission-by-waiting-time.md has the reasons. Only the shard uses this.
+/// </summary>
+internal sealed class WriteBacklog(Prng random)
+{
+    private const long MinTargetNs = 400_000_000;
+
+    /// <summary>A value of 16 MiB may wait for a second.</summary>
+    private const long TargetNsPerByte = 60;
+
+    /// <summary>After a stall, all writes complete late, but at once. A queue keeps them late for longer than this.</summary>
+    private const long MinLateForNs = 100_000_000;
+
+    /// <summary>The limit ends when no write has completed late for this many target waits.</summary>
+    private const int ExpiryTargets = 5;
+
+    /// <summary>A write costs its bytes, and this much for its CPU time.</summary>
+    private const int CostPerWrite = 4 << 10;
+
+    /// <summary>A smaller backlog fits into one sync, so refusals would not shorten its wait.</summary>
+    private const long MinLimit = 1 << 20;
+
+    private readonly Dictionary<WriteFlow, long> _flows = [];
+    private WriteFlow _heaviest;
+    private long _completed;
+    private long _firstLateNs;
+    private LateWrite? _lastLate;
+
+    /// <summary>An admitted write.</summary>
+    /// <param name="Completed">The cost of all writes that had completed at its admission.</param>
+    public readonly record struct Ticket(WriteFlow Flow, long Cost, long AdmittedNs, long Completed);
+
+    /// <param name="CostPerNs">The throughput while it waited.</param>
+    /// <param name="Completed">The cost of all writes that had completed with it.</param>
+    private readonly record struct LateWrite(long EndedNs, long WaitNs, double CostPerNs, long Completed);
+
+    /// <summary>The cost of all writes in the backlog.</summary>
+    public long Cost { get; private set; }
+
+    /// <inheritdoc cref="Runtime.NodeContext.BaseWriteNs"/>
+    public long BaseWriteNs { get; set; }
+
+    public long TargetNs => Math.Max(MinTargetNs, 4 * BaseWriteNs);
+
+    /// <summary>Whether a new write must be refused.</summary>
+    public bool Refuses(in WriteFlow flow, int bytes, long nowNs)
+    {
+        if (Cost <= MinLimit || CurrentLate(nowNs) is not { } late || !HasQueue(late)) return false;
+
+        // Each write that has completed in time since raises the limit, so it soon follows a rising capacity.
+        var targetNs = Math.Max(TargetNs, bytes * TargetNsPerByte);
+        var limit = Math.Max(MinLimit, (long)(late.CostPerNs * targetNs)) + (_completed - late.Completed);
+
+        // The chance rises up to twice the limit. With a sharp limit, the clients that have just been answered would
+        // take every free place, and those that back off would starve.
+        return IsHeavy(flow) && (long)(random.NextUInt64() % (ulong)limit) < Cost - limit;
+    }
+
+    /// <summary>Whether a flow has more than half as much in the backlog as the heaviest one.</summary>
+    public bool IsHeavy(in WriteFlow flow)
+    {
+        var (own, heaviest) = (_flows.GetValueOrDefault(flow), _flows.GetValueOrDefault(_heaviest));
+        if (own > heaviest) _heaviest = flow;
+        return 2 * own > heaviest;
+    }
+
+    public Ticket TicketFor(in WriteFlow flow, int bytes, long nowNs) => new(flow, bytes + CostPerWrite, nowNs, _completed);
+
+    public void Add(in Ticket ticket)
+    {
+        Cost += ticket.Cost;
+        var own = CollectionsMarshal.GetValueRefOrAddDefault(_flows, ticket.Flow, out _) += ticket.Cost;
+        if (2 * own > Cost) _heaviest = ticket.Flow;
+    }
+
+    /// <summary>Removes a write whose wait says nothing about the capacity.</summary>
+    public void Remove(in Ticket ticket)
+    {
+        Cost -= ticket.Cost;
+        if ((CollectionsMarshal.GetValueRefOrNullRef(_flows, ticket.Flow) -= ticket.Cost) == 0) _flows.Remove(ticket.Flow);
+    }
+
+    public void Complete(in Ticket ticket, long nowNs)
+    {
+        Remove(ticket);
+        _completed += ticket.Cost;
+        _lastLate = CurrentLate(nowNs);
+        var waitNs = nowNs - ticket.AdmittedNs;
+        if (Cost <= MinLimit && !(_lastLate is { } late && HasQueue(late)))
+        {
+            _lastLate = null;
+        }
+        else if (IsLate(waitNs))
+        {
+            if (_lastLate is null) _firstLateNs = nowNs;
+            _lastLate = new LateWrite(nowNs, waitNs, (double)(_completed - ticket.Completed) / waitNs, _completed);
+        }
+    }
+
+    private bool IsLate(long waitNs) => waitNs > TargetNs / 2;
+
+    private bool HasQueue(in LateWrite last) => last.EndedNs - _firstLateNs >= MinLateForNs;
+
+    /// <summary>The target may have risen since, because a peer reports a slow sync only after it.</summary>
+    private LateWrite? CurrentLate(long nowNs) =>
+        _lastLate is { } late && IsLate(late.WaitNs) && nowNs - late.EndedNs < ExpiryTargets * TargetNs ? late : null;
+}

@@ -1,0 +1,129 @@
+using System.Buffers;
+using System.Text;
+using KvStore.Core.Node.Runtime;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Simulation;
+
+/// <summary>Open loops write more than the disks take. A sync writes up to 1 MiB, so its time sets the bandwidth.</summary>
+internal sealed class OverloadTests
+{
+    private const long Ms = 1_000_000;
+    private const int SyncMs = 100;
+    private const int ValueBytes = 32 << 10;
+    private const int Capacity = 300;
+
+    private static readonly NodeOptions Options =
+        SimCluster.SmallOptions with { WalSegmentBytes = 16 << 20, WalRetentionBytes = 64 << 20, MemTableBytes = 16 << 20 };
+
+    private static readonly Author Shop = new(AuthorKind.Token, "shop", "");
+
+    [TestCase(2, WriteMode.Strong)]
+    [TestCase(5, WriteMode.Strong)]
+    [TestCase(5, WriteMode.Fast)]
+    public void Only_the_excess_of_the_heaviest_client_is_refused(int factor, WriteMode mode)
+    {
+        const int seconds = 6;
+        using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
+        var terms = Terms(cluster);
+        var heavy = Send(cluster, factor * Capacity, seconds, Put(ValueBytes), mode);
+        List<SimReply>[] light =
+        [
+            Send(cluster, 30, seconds, Put(100), host: 2),
+            Send(cluster, 30, seconds, Put(100), author: Shop with { Name = "other" }),
+            Send(cluster, 30, seconds, Put(100), author: Shop with { Kind = AuthorKind.RemoteOperator }),
+            Send(cluster, 30, seconds, key => new WriteOperation(WriteKind.Delete, key)),
+        ];
+
+        cluster.World.RunFor(seconds * 1_000 * Ms);
+
+        heavy.Count(reply => reply.Type == FrameType.WriteReply).ShouldBeGreaterThan(Capacity * seconds * 8 / 10);
+        var health = cluster[1].Health!;
+        health.Level.ShouldBe(HealthLevel.Degraded);
+        health.Sentence.ShouldContain("are overloaded");
+        health.Sentence.ShouldNotContain("disk");
+        health.Advice.ShouldContain("kvctl top");
+
+        cluster.World.RunFor(1_500 * Ms);
+        heavy.Count(reply => reply.Type != FrameType.WriteReply && reply.Error is not { Code: KvError.Overloaded, Outcome: Outcome.NotApplied }).ShouldBe(0);
+        foreach (var replies in light) MustBeApplied(replies);
+        cluster.Await(cluster.Put(1, "after", "v"), withinMs: 3 * SyncMs).Type.ShouldBe(FrameType.WriteReply);
+        Terms(cluster).ShouldBe(terms);
+        cluster.World.RunUntil(() => cluster[1].Health!.Level == HealthLevel.Healthy, 4_000 * Ms).ShouldBeTrue();
+        cluster.Running.Select(node => node.Replicas.First().Shard.Backlog.Cost).ShouldBe([0, 0, 0]);
+    }
+
+    [TestCase(2_000, 0, Description = "a majority whose syncs take seconds")]
+    [TestCase(2, 600, Description = "distant sites")]
+    public void Latency_is_no_overload(int syncMs, int roundTripMs)
+    {
+        using var cluster = WithSyncs(syncMs, syncMs, syncMs);
+        cluster.Network.Delay = (_, _, _) => roundTripMs * Ms / 2;
+        cluster.World.RunFor(3_000 * Ms);
+
+        var replies = Send(cluster, 1_500, 6, Put(10), timeoutMs: 60_000);
+
+        cluster.World.RunFor(30_000 * Ms);
+        MustBeApplied(replies);
+    }
+
+    [Test]
+    public void A_stall_of_all_disks_is_no_overload()
+    {
+        using var cluster = WithSyncs(2, 2, 2);
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => lane == "wal" && cluster.World.NowNs / Ms % 1_000 < 450;
+
+        var replies = Send(cluster, 3_000, 3, Put(10));
+
+        cluster.World.RunFor(4_000 * Ms);
+        MustBeApplied(replies);
+    }
+
+    [Test]
+    public void Fast_writes_without_a_quorum_are_no_overload()
+    {
+        using var cluster = WithSyncs(0, 0, 0);
+        foreach (var node in (int[])[2, 3]) cluster.SchedulerOf(node).IsHeld = lane => lane == "wal";
+        var tag = Enumerable.Range(0, 99).Select(i => $"{{{i}}}").First(key => cluster.LeaderOf(key) == 1);
+
+        var replies = Send(cluster, 300, 8, _ => Put(1_000)(Encoding.UTF8.GetBytes(tag)), WriteMode.Fast);
+
+        cluster.World.RunFor(9_000 * Ms);
+        MustBeApplied(replies);
+    }
+
+    private static void MustBeApplied(List<SimReply> replies) =>
+        replies.Select(reply => $"{reply}").Distinct().ShouldBe([nameof(FrameType.WriteReply)]);
+
+    private static Func<byte[], WriteOperation> Put(int bytes)
+    {
+        var value = new byte[bytes];
+        return key => new WriteOperation(WriteKind.Put, key, value);
+    }
+
+    /// <summary>Schedules writes to all nodes in turn. The list grows as they are sent.</summary>
+    private static List<SimReply> Send(
+        SimCluster cluster, int perSecond, int seconds, Func<byte[], WriteOperation> operation, WriteMode mode = WriteMode.Strong,
+        ulong host = 1, Author? author = null, int timeoutMs = 5_000)
+    {
+        var (replies, body) = (new List<SimReply>(), new ArrayBufferWriter<byte>());
+        for (var i = 0; i < perSecond * seconds; i++) cluster.World.After(i * 1_000 * Ms / perSecond, SendOne);
+        return replies;
+
+        void SendOne()
+        {
+            body.ResetWrittenCount();
+            WriteRequest.Encode(body, mode, [operation(Encoding.UTF8.GetBytes($"k{replies.Count % 100}"))]);
+            replies.Add(cluster.Send(
+                1 + (replies.Count % 3), FrameType.Write, body.WrittenSpan.ToArray(), timeoutMs, new ClientAddress(host, 1), author ?? Shop));
+        }
+    }
+
+    private static SimCluster WithSyncs(params int[] ms) => new SimCluster(1, 3, 16, Options).Led(12_000 * Ms).WithSyncs(ms);
+
+    private static List<ulong> Terms(SimCluster cluster) => [.. cluster[1].Replicas.Select(replica => replica.Raft.Term.Value)];
+}
