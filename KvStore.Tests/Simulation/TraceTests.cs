@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation.Sites;
 using NUnit.Framework;
 using Shouldly;
 
@@ -89,17 +90,19 @@ internal sealed class TraceTests
         LineOf(cluster, asked).ShouldContain($": search for the primary {slowest.TookUs / 1000} on sim{asked}");
     }
 
-    /// <summary>The first primary had logged it before it was cut off. What counts is the one that answered.</summary>
+    /// <summary>The first primary had logged it and waited for its disk, as it is alone in its zone. The one that answered counts.</summary>
     [Test]
     public void Another_node_took_over_and_did_it()
     {
-        using var cluster = NewCluster();
-        var primary = cluster.LeaderOf(Key);
+        using var scene = new SiteScene("abb");
+        scene.Pass(3);
+        var (cluster, primary) = (scene.Cluster, 1);
+        var key = scene.Keys.First(key => cluster.LeaderOf(key) == primary);
         cluster.SchedulerOf(primary).IsHeld = lane => lane is "wal" or "wal-supply" or "flush";
-        var term = cluster[primary].StatusOf(cluster.PartitionOf(Key))!.Read().Term.Value;
+        var term = cluster[primary].StatusOf(cluster.PartitionOf(key))!.Read().Term.Value;
         var start = cluster.World.NowNs;
         var id = IdempotencyId.Of((ulong)cluster.ClockOf(primary).WallMs + 60_000, "once"u8);
-        var written = cluster.Await(cluster.Put(primary, Key, "value", timeoutMs: 15_000, id: id)).Written;
+        var written = cluster.Await(cluster.Put(primary, key, "value", timeoutMs: 15_000, id: id)).Written;
         written.Primary.ShouldNotBe((ushort)primary);
         var steps = StepsOf(cluster, primary, TimesRequest.OfWrite(written.Partition, written.Revision.Index), start);
         var slowest = steps.MaxBy(step => step.TookUs);
@@ -142,7 +145,7 @@ internal sealed class TraceTests
     {
         using var cluster = NewCluster();
         var primary = cluster.LeaderOf(Key);
-        cluster.SchedulerOf(primary).LaneDelays["wal"] = 300 * Millisecond;
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["wal"] = 200 * Millisecond;
         List<SimReply> writes = [.. Enumerable.Range(0, 25).Select(i => cluster.Put(primary, Key, $"{i}"))];
         cluster.World.RunUntil(() => writes.All(write => write.IsDone), 5_000 * Millisecond).ShouldBeTrue();
         cluster.World.RunFor(1_500 * Millisecond);
