@@ -12,11 +12,6 @@ internal sealed class TableWriter : IDisposable
 {
     private const int WriteBufferBytes = 256 << 10;
 
-    /// <summary>
-    /// After this many bytes the disk gets them, so that it works while more are prepared, and the last sync does not delay those of the log for long.
-    /// </summary>
-    private const long WriteBackBytes = 1 << 20;
-
     /// <summary>How many blocks at most are stored without trying to compress them, after others did not compress.</summary>
     private const int MaxBlocksUntried = 16;
 
@@ -24,6 +19,7 @@ internal sealed class TableWriter : IDisposable
     private readonly string _temporaryPath;
     private readonly string _path;
     private readonly IFile _file;
+    private readonly WriteBackPace? _pace;
     private readonly BlockBuilder _data = new(TableFormat.DataRestartInterval);
     private readonly BlockBuilder _index = new(TableFormat.IndexRestartInterval);
     private readonly BlockBuilder _topIndex = new(TableFormat.IndexRestartInterval);
@@ -37,7 +33,6 @@ internal sealed class TableWriter : IDisposable
     private int _hashCount;
     private int _buffered;
     private long _written;
-    private long _writtenBack;
     private BlockAddress _pending;
     private byte[] _pendingLastKey = [];
     private byte[] _smallest = [];
@@ -50,8 +45,10 @@ internal sealed class TableWriter : IDisposable
     private bool _isComplete;
     private bool _isDisposed;
 
-    public TableWriter(IFileSystem fs, string directory, ulong fileNumber)
+    /// <param name="pace">Without one, the disk gets the whole table at its sync.</param>
+    public TableWriter(IFileSystem fs, string directory, ulong fileNumber, WriteBackPace? pace = null)
     {
+        _pace = pace;
         _fs = fs;
         FileNumber = fileNumber;
         _path = Path.Combine(directory, TableFormat.FileName(fileNumber));
@@ -263,20 +260,24 @@ internal sealed class TableWriter : IDisposable
 
     private void FlushBuffer()
     {
-        if (_buffered == 0) return;
-        try
+        for (var rest = _buffer.AsSpan(0, _buffered); !rest.IsEmpty;)
         {
-            _file.Write(_written, _buffer.AsSpan(0, _buffered));
-        }
-        catch (DiskException e) when (e.IsDiskFull)
-        {
-            throw new OutOfSpaceException(e);
-        }
+            var bytes = Math.Min(rest.Length, _pace?.RoomBytes ?? int.MaxValue);
+            try
+            {
+                _file.Write(_written, rest[..bytes]);
+            }
+            catch (DiskException e) when (e.IsDiskFull)
+            {
+                throw new OutOfSpaceException(e);
+            }
 
-        _written += _buffered;
-        _buffered = 0;
-        if (_written - _writtenBack < WriteBackBytes) return;
-        _file.WriteBack(_written);
-        _writtenBack = _written;
+            rest = rest[bytes..];
+            _written += bytes;
+            _buffered -= bytes;
+            if (_pace is null || !_pace.Add(bytes)) continue;
+            _file.WriteBack(_written);
+            _pace.OnWrittenBack();
+        }
     }
 }
