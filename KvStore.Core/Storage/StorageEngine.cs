@@ -28,6 +28,7 @@ public sealed class StorageEngine : IDisposable
     private readonly FlushWorker _flush;
     private readonly CompactionWorker[] _compactions;
     private readonly FreeSpace _space;
+    private readonly BackgroundWrites _background;
 
     // By id; changed under the tree's lock.
     private readonly PartitionStore?[] _partitions = new PartitionStore?[MaxPartitions];
@@ -39,6 +40,7 @@ public sealed class StorageEngine : IDisposable
         _fs = fs;
         _options = options;
         _listener = listener;
+        _background = new BackgroundWrites(clock);
         Chunks = new ChunkPool(options.MemTableBytes, options.PoisonFreedMemory);
         MemTables = new MemTableBudget(options.MemTableBytes, () => _flush?.Request(null));
         WriteController = new WriteController(clock, options);
@@ -253,7 +255,11 @@ public sealed class StorageEngine : IDisposable
     public void ChargeWrite(long bytes) => WriteController.Charge(bytes, MemTables.Bytes, Level0Backlog);
 
     /// <summary>Tells that the log has grown. See <see cref="StorageOptions.LoggedBytesPerFlush"/>. Any thread.</summary>
-    public void NoteLogged(long bytes) => _flush.NoteLogged(bytes, Math.Max(_options.LoggedBytesPerFlush, 4 * _options.MemTableBytes));
+    public void NoteLogged(long bytes)
+    {
+        _background.NoteLogged(bytes);
+        _flush.NoteLogged(bytes, Math.Max(_options.LoggedBytesPerFlush, 4 * _options.MemTableBytes));
+    }
 
     /// <summary>Asks for a flush soon, of one partition or (null) of all. Does not wait for it. Any thread.</summary>
     public void RequestFlush(PartitionId? partition = null) => _flush.Request(partition);
@@ -308,8 +314,10 @@ public sealed class StorageEngine : IDisposable
     /// </summary>
     internal TableSequence NewTables(bool forLevel0) =>
         forLevel0
-            ? new(_fs, _tree.Directory, _tree.NewFileNumber, long.MaxValue, long.MaxValue)
-            : new(_fs, _tree.Directory, _tree.NewFileNumber, _options.TableBytes, _options.TableRecords);
+            ? new(_fs, _tree.Directory, _tree.NewFileNumber, long.MaxValue, long.MaxValue,
+                _background.NewPace(() => (double)MemTables.Bytes / _options.MemTableBytes))
+            : new(_fs, _tree.Directory, _tree.NewFileNumber, _options.TableBytes, _options.TableRecords,
+                _background.NewPace(() => Level0Backlog / (2.0 * _options.Level0CompactionTables)));
 
     /// <summary>Rewrites all tables without their dead records, until space is no longer short. Does not wait. Any thread.</summary>
     internal void CompactAll()

@@ -6,7 +6,9 @@ namespace KvStore.Core.Storage.Table;
 /// <summary>
 /// Writes records in key order to one table after another. A new table begins when the current one has reached either bound. One owner.
 /// </summary>
-internal sealed class TableSequence(IFileSystem fs, string directory, Func<ulong> newFileNumber, long tableBytes, long tableRecords) : IDisposable
+internal sealed class TableSequence(
+    IFileSystem fs, string directory, Func<ulong> newFileNumber, long tableBytes, long tableRecords, WriteBackPace pace)
+    : IDisposable
 {
     private readonly List<TableInfo> _complete = [];
     private TableWriter? _writer;
@@ -22,7 +24,7 @@ internal sealed class TableSequence(IFileSystem fs, string directory, Func<ulong
     public void Add(ReadOnlySpan<byte> key, LogIndex index, in RecordInfo info, ReadOnlySpan<byte> value)
     {
         if (_writer is not null && (_writer.Bytes >= tableBytes || _writer.Records >= tableRecords)) CompleteTable();
-        _writer ??= new TableWriter(fs, directory, newFileNumber());
+        _writer ??= new TableWriter(fs, directory, newFileNumber(), pace);
         _writer.Add(key, index, info, value);
     }
 
