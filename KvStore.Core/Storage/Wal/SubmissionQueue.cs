@@ -25,6 +25,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
     private long _pendingBytes;
     private long _oldestSinceNs;
     private ulong _lastSubmitted;
+    private ulong _endedSegment;
 
     public long PendingBytes => Volatile.Read(ref _pendingBytes);
 
@@ -33,6 +34,8 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
 
     public Lsn LastSubmitted => new(Volatile.Read(ref _lastSubmitted));
 
+    private bool IsSegmentEnded => _gathering.Segment == _endedSegment;
+
     /// <summary>Bytes that can be submitted before another segment is needed.</summary>
     /// <param name="opens">How many segments the waiting batches will open before that.</param>
     public long SpaceInSegment(out int opens)
@@ -40,8 +43,14 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         lock (_lock)
         {
             opens = _sealed.Count(batch => batch.Opens is not null) + (_gathering.Opens is null ? 0 : 1) + (_writing?.Opens is null ? 0 : 1);
-            return Math.Max(0, _limit - _gathering.Offset - _gathering.PaddedLength);
+            return IsSegmentEnded ? 0 : Math.Max(0, _limit - _gathering.Offset - _gathering.PaddedLength);
         }
+    }
+
+    /// <summary>Places no further batch in a segment, although it has space.</summary>
+    public void EndSegment(ulong number)
+    {
+        lock (_lock) _endedSegment = number;
     }
 
     /// <summary>Says where the first batch goes. Called once, before the first submission.</summary>
@@ -166,7 +175,8 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
     {
         if (_gathering.Records > 0
             && (_gathering.Length + bytes > options.MaxBatchBytes || !Fits(_gathering.Offset, _gathering.Length + bytes))) CloseGathering();
-        if (!Fits(_gathering.Offset, _gathering.Length + bytes)) PlanNextSegment(bytes);
+        var leavesSegment = IsSegmentEnded && _gathering.Records == 0;
+        if (leavesSegment || !Fits(_gathering.Offset, _gathering.Length + bytes)) PlanNextSegment(bytes);
     }
 
     private bool Fits(int offset, int length) => offset + (long)WalFormat.AlignUp(length) <= _limit;
