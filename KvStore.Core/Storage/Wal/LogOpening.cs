@@ -12,6 +12,8 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
     /// <summary>The least space for records in a first segment.</summary>
     private const int MinFreeBytes = 1 << 20;
 
+    private bool _isFilled;
+
     /// <summary>The salt of the new segment.</summary>
     public required ulong Salt { get; init; }
 
@@ -42,6 +44,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
 
         // The copied batches are replayed into the new segment. It therefore belongs to the set before it has its name.
         var segment = new Segment(Number, fileSystem.Open(path, FileOpenMode.ReadWrite), bytes);
+        if (!_isFilled) segment.FilledBytes = 0;
         Segments.Add(segment);
         segment.File.Write(0, head);
         CopyTail(segment.File, first, tail, replay);
@@ -86,7 +89,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
 
     /// <summary>
     /// Returns a file of the right size that means nothing yet. If an earlier opening or process left one, it is used again, because a full disk may have
-    /// no other. A restart without a spare does not wait until one is filled. The syncs of its first segment are slower instead.
+    /// no other. A restart without a spare does not wait until one is filled. Its syncs are slower until then.
     /// </summary>
     /// <param name="bytes">The size of the file. On a full disk, it may be as small as the minimum.</param>
     private string ClaimFile(int wanted, int least, out int bytes)
@@ -97,6 +100,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
         if (HasLength(SparePath, wanted))
         {
             fileSystem.Rename(SparePath, path);
+            _isFilled = true;
             return path;
         }
 
@@ -106,7 +110,8 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
         else
         {
             file.Allocate(bytes);
-            for (var at = 0; at < bytes;) at = SegmentSupply.FillWithZeros(file, at);
+            for (var at = 0; at < bytes;) at = SegmentSupply.FillWithZeros(file, at, SegmentSupply.StepBytes);
+            _isFilled = true;
         }
 
         return path;

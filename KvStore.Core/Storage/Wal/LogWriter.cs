@@ -190,6 +190,7 @@ internal sealed class LogWriter : IWorkItem
         _listener.OnDurable(batch.LastLsn);
         _listener.OnSync(syncedNs - startNs, batch.Records, batch.PaddedLength);
         KeepAccount(batch);
+        if (_writer.TryLeaveUnfilled(LacksSpace)) _queue.EndSegment(batch.Segment);
         if (batch.Opens is not null) Interlocked.Exchange(ref _recyclingRequested, 1);
         _queue.Return(batch);
     }

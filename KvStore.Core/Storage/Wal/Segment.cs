@@ -16,6 +16,12 @@ internal sealed class Segment(ulong number, IFile file, int bytes) : IDisposable
     /// <summary>The file's size.</summary>
     public int Bytes { get; private set; } = bytes;
 
+    /// <summary>
+    /// The file is only allocated from here on, so a sync there also commits the file system's journal. A file of an
+    /// earlier start counts as filled.
+    /// </summary>
+    public int FilledBytes { get; set; } = bytes;
+
     public Dictionary<PartitionId, SegmentUse> Uses { get; } = [];
 
     /// <summary>Prevents the recycling of the segment. False if it was already recycled.</summary>
@@ -38,7 +44,7 @@ internal sealed class Segment(ulong number, IFile file, int bytes) : IDisposable
         File = file;
     }
 
-    /// <summary>The file was cut. Only while the log is being opened.</summary>
+    /// <summary>The file was cut. Only the log's thread calls this, or its opening.</summary>
     public void Shrink(int bytes) => Bytes = bytes;
 
     public void Dispose() => File.Dispose();

@@ -30,7 +30,7 @@ internal sealed class SegmentSet
         Volatile.Write(ref _bytes, _bytes + segment.Bytes);
     }
 
-    /// <summary>The segment's file was cut. Only while the log is being opened.</summary>
+    /// <summary>The segment's file was cut.</summary>
     public void Shrink(ulong number, int bytes)
     {
         var segment = Find(number)!;

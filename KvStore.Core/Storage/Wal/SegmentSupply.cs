@@ -9,14 +9,18 @@ namespace KvStore.Core.Storage.Wal;
 /// </summary>
 /// <remarks>
 /// Filling leaves the disk to others most of the time. So a log that grows fast, with large values, uses up segments faster than they are filled. It
-/// then continues in merely allocated ones, where the sync of a large value hardly costs more.
+/// then continues in merely allocated ones, where the sync of a large value hardly costs more. It leaves such a segment when its batches
+/// are small again (<see cref="SegmentWriter.TryLeaveUnfilled"/>).
 /// </remarks>
 internal sealed class SegmentSupply(
     IFileSystem fileSystem, string directory, int segmentBytes, IClock clock, IScheduler scheduler, Func<bool> lacksSpace, Action onStarved,
     Action<Exception> onFailed)
     : IWorkItem, IDisposable
 {
-    private const int StepBytes = 1 << 20;
+    public const int StepBytes = 1 << 20;
+
+    /// <summary>A sync commits the journal, which delays the log. But some file systems write nothing before it.</summary>
+    private const int BytesPerSync = 8 * StepBytes;
 
     /// <summary>The pause after a step of filling, as a multiple of the time that it took: on a busy disk the steps become rare.</summary>
     private const int PausePerStep = 4;
@@ -27,6 +31,7 @@ internal sealed class SegmentSupply(
     private readonly Queue<Segment> _retired = new();
     private readonly ILane _lane = scheduler.CreateLane("wal-supply", inBackground: true);
     private bool _spareReady;
+    private int _spareFilledBytes;
     private bool _isStarved;
     private bool _isPausing;
     private bool _posted;
@@ -66,18 +71,20 @@ internal sealed class SegmentSupply(
     }
 
     /// <summary>Tells the supply that a spare from an earlier run exists.</summary>
-    public void AdoptSpare() => _spareReady = true;
+    public void AdoptSpare() => SetReady(segmentBytes);
 
     /// <summary>Returns the path of a file of exactly <paramref name="bytes"/>. It now belongs to the caller. Its content is arbitrary.</summary>
+    /// <param name="filledBytes">See <see cref="Segment.FilledBytes"/>.</param>
     /// <exception cref="DiskException">No spare was ready, and there is no space for a new file.</exception>
-    public string Take(int bytes)
+    public string Take(int bytes, out int filledBytes)
     {
+        filledBytes = 0;
         var path = Path.Combine(directory, WalFormat.RollingName);
         if (bytes == segmentBytes && ReadyBytes > 0)
         {
             // The file gets another name before it stops counting as ready, because the other thread may create the next spare at any moment.
             fileSystem.Rename(SparePath, path);
-            lock (_lock) _spareReady = false;
+            lock (_lock) (_spareReady, filledBytes) = (false, _spareFilledBytes);
             return path;
         }
 
@@ -130,13 +137,22 @@ internal sealed class SegmentSupply(
         while (TryTakeRetired(out var segment)) segment.Dispose();
     }
 
-    /// <summary>Fills the next part of a file with zeros, durably, and returns where that part ends.</summary>
-    public static int FillWithZeros(IFile file, int from)
+    /// <summary>Fills the next part of a file with zeros, and returns where it ends. The last part syncs the file.</summary>
+    /// <param name="sliceBytes">The most that is in flight at a time.</param>
+    public static int FillWithZeros(IFile file, int from, int sliceBytes)
     {
-        var bytes = (int)Math.Min(StepBytes, file.Length - from);
-        file.Write(from, Zeros.AsSpan(0, bytes));
-        file.DataSync();
-        return from + bytes;
+        var length = file.Length;
+        var end = (int)Math.Min(from + StepBytes, length);
+        for (var at = from; at < end;)
+        {
+            var bytes = Math.Min(sliceBytes, end - at);
+            file.Write(at, Zeros.AsSpan(0, bytes));
+            at += bytes;
+            if (at == length || at % BytesPerSync == 0) file.DataSync();
+            else file.WriteBack(at);
+        }
+
+        return end;
     }
 
     private void Wake(Segment? retired)
@@ -168,7 +184,7 @@ internal sealed class SegmentSupply(
         if (reuse) fileSystem.Rename(segment.File.Path, SparePath);
         else fileSystem.Delete(segment.File.Path);
         fileSystem.SyncDirectory(directory);
-        if (reuse) SetReady();
+        if (reuse) SetReady(segment.FilledBytes);
     }
 
     /// <summary>
@@ -192,7 +208,7 @@ internal sealed class SegmentSupply(
             _filling = null;
             fileSystem.Rename(FillingPath, SparePath);
             fileSystem.SyncDirectory(directory);
-            SetReady();
+            SetReady(segmentBytes);
         }
     }
 
@@ -213,7 +229,7 @@ internal sealed class SegmentSupply(
                 _filled = 0;
             }
 
-            _filled = FillWithZeros(_filling, _filled);
+            _filled = FillWithZeros(_filling, _filled, BackgroundWrites.MinSliceBytes);
             return true;
         }
         catch (DiskException e) when (e.IsDiskFull)
@@ -244,8 +260,8 @@ internal sealed class SegmentSupply(
         Wake(null);
     }
 
-    private void SetReady()
+    private void SetReady(int filledBytes)
     {
-        lock (_lock) (_spareReady, _isStarved) = (true, false);
+        lock (_lock) (_spareReady, _isStarved, _spareFilledBytes) = (true, false, filledBytes);
     }
 }

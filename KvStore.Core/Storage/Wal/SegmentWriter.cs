@@ -13,8 +13,18 @@ internal sealed class SegmentWriter(
     SegmentSupply supply, DurableGroupStates groups, Lsn durable)
     : IDisposable
 {
+    /// <summary>A new segment costs about as much as a few slow syncs, so it is not worth fewer than these.</summary>
+    private const int SlowBatchesToLeave = 8;
+
+    /// <summary>The log uses up a rest below this fraction of a segment, so that the file can be recycled.</summary>
+    private const int RestDivisor = 64;
+
     private Lsn _marked = durable;
     private IFile? _newest;
+
+    /// <summary>How many small batches in a row went to space that was only allocated.</summary>
+    private int _slowBatches;
+    private bool _isLeaving;
 
     /// <summary>
     /// The end of the last synced batch. If the next batch opens another segment, this one ends there. A mark behind it is not part of the log.
@@ -39,6 +49,23 @@ internal sealed class SegmentWriter(
         file.Write(batch.Offset, batch.Seal(Salt, durableBefore));
         file.DataSync();
         End = batch.Offset + batch.PaddedLength;
+        var segment = segments.Newest;
+        var isSlow = End > segment.FilledBytes && batch.PaddedLength <= WalFormat.SmallBatchBytes;
+        _slowBatches = isSlow ? _slowBatches + 1 : 0;
+        segment.FilledBytes = Math.Max(segment.FilledBytes, End);
+    }
+
+    /// <summary>
+    /// Gives up the rest of the newest segment if it slows small batches down, and a spare is ready. If this returns
+    /// true, the caller must plan the next segment.
+    /// </summary>
+    /// <param name="isSpaceWanted">On a full disk, the log needs all the space that it has.</param>
+    public bool TryLeaveUnfilled(bool isSpaceWanted)
+    {
+        if (_slowBatches < SlowBatchesToLeave || _isLeaving || isSpaceWanted) return false;
+        var bytes = segments.Newest.Bytes;
+        _isLeaving = bytes - End > bytes / RestDivisor && supply.ReadyBytes > 0;
+        return _isLeaving;
     }
 
     /// <summary>Whether the log does not say yet that it is durable up to here.</summary>
@@ -75,7 +102,7 @@ internal sealed class SegmentWriter(
     private void OpenSegment(SegmentPlan plan, Lsn through)
     {
         CloseNewest();
-        var path = supply.Take(plan.SegmentBytes);
+        var path = supply.Take(plan.SegmentBytes, out var filledBytes);
         var head = new byte[plan.FirstBatchOffset];
         groups.Write(head.AsSpan(WalFormat.PageBytes));
         Salt = random.NextUInt64();
@@ -93,9 +120,22 @@ internal sealed class SegmentWriter(
         var finalPath = Path.Combine(directory, WalFormat.SegmentName(plan.Number));
         fileSystem.Rename(path, finalPath);
         fileSystem.SyncDirectory(directory);
+        if (_isLeaving) CutNewest();
         segments.Add(new Segment(plan.Number, fileSystem.Open(finalPath, FileOpenMode.ReadWrite), plan.SegmentBytes));
+        segments.Newest.FilledBytes = filledBytes;
+        (_slowBatches, _isLeaving) = (0, false);
         _marked = through;
         SegmentsOpened++;
         supply.Replenish();
+    }
+
+    /// <summary>
+    /// Frees the unused rest. The short file never becomes a spare, so the log does not meet its unfilled part again.
+    /// The next segment must be durable, because its header replaces the mark that is cut off.
+    /// </summary>
+    private void CutNewest()
+    {
+        segments.Newest.File.Truncate(End);
+        segments.Shrink(segments.Newest.Number, End);
     }
 }

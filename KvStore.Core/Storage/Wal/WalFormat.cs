@@ -11,6 +11,9 @@ internal static class WalFormat
     /// <summary>The largest segment, and so the largest submission, because offsets have 32 bits.</summary>
     public const int MaxSegmentBytes = 1 << 30;
 
+    /// <summary>Up to this size, the time of a batch depends on the disk's latency, and not on its bandwidth.</summary>
+    public const int SmallBatchBytes = 64 << 10;
+
     /// <summary>A segment ready to be used, filled once.</summary>
     public const string SpareName = "spare.wal";
 

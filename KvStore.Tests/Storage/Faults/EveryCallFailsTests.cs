@@ -30,6 +30,7 @@ public sealed class EveryCallFailsTests
         "StartReserve.TryGrow Truncate",
         "LogOpening.Allocate Allocate", "SegmentSupply.TryFill FileExists", "SegmentSupply.TryFill Delete", "SegmentSupply.TryFill FreeBytes",
         "SegmentSupply.TryFill Open", "SegmentSupply.TryFill Allocate", "SegmentSupply.FillWithZeros Write", "SegmentSupply.FillWithZeros DataSync",
+        "SegmentSupply.FillWithZeros WriteBack",
     ];
 
     [Test]

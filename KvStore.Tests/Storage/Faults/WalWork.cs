@@ -77,6 +77,7 @@ internal sealed class WalWork : FaultWork
         RemoveSpare();
         Reopen();
         CheckReading();
+        for (var i = 0; i < 10; i++) Append(100); // The log leaves the unfilled segment.
         FillLargeSegment();
         Stop();
     }

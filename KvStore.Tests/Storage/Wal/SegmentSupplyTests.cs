@@ -27,7 +27,7 @@ public sealed class SegmentSupplyTests
         var oldest = Write(disk, WalFormat.SegmentName(1), 0x01);
 
         // As in the writer's lane: the file is taken, written, synced and renamed, and the other lane need not wait for any of it.
-        var taken = supply.Take(SegmentBytes);
+        var taken = supply.Take(SegmentBytes, out _);
         using (var file = disk.Open(taken, FileOpenMode.ReadWrite)) file.Write(0, [0x02]);
         if (retires) supply.Retire(new Segment(1, oldest, SegmentBytes));
         else supply.Replenish();
@@ -54,17 +54,18 @@ public sealed class SegmentSupplyTests
         scheduler.RunUntilIdle();
         for (var steps = 1; steps < 3; steps++)
         {
-            disk.Count(DiskCall.DataSync).ShouldBe(steps);
+            disk.Count(DiskCall.WriteBack).ShouldBe(4 * steps);
             supply.Replenish();
             scheduler.Advance((4 * ClockOfSlowDisk.StepNs) - 1);
             scheduler.RunUntilIdle();
-            disk.Count(DiskCall.DataSync).ShouldBe(steps);
+            disk.Count(DiskCall.WriteBack).ShouldBe(4 * steps);
             supply.ReadyBytes.ShouldBe(0);
             scheduler.Advance(1);
             scheduler.RunUntilIdle();
         }
 
         supply.ReadyBytes.ShouldBe(3 << 20);
+        disk.Count(DiskCall.DataSync).ShouldBe(1);
     }
 
     [Test]
@@ -86,6 +87,20 @@ public sealed class SegmentSupplyTests
         Span<byte> first = stackalloc byte[1];
         spare.Read(0, first).ShouldBe(1);
         first[0].ShouldBe((byte)0x01);
+    }
+
+    [Test]
+    public void A_recycled_segment_is_only_as_filled_as_it_was()
+    {
+        var disk = new SimDisk(1);
+        disk.CreateDirectory(Directory);
+        var time = new SimScheduler(1);
+        using var supply = new SegmentSupply(disk, Directory, SegmentBytes, time, time, () => false, () => { }, e => throw e);
+        supply.Retire(new Segment(1, Write(disk, WalFormat.SegmentName(1), 0x01), SegmentBytes) { FilledBytes = 4096 });
+        time.RunUntilIdle();
+        supply.Take(SegmentBytes, out var recycled);
+        supply.Take(SegmentBytes, out var allocated);
+        (recycled, allocated).ShouldBe((4096, 0));
     }
 
     private static IFile Write(SimDisk disk, string name, byte value, int bytes = SegmentBytes)
