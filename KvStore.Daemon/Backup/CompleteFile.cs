@@ -11,7 +11,6 @@ namespace KvStore.Daemon.Backup;
 internal sealed partial class CompleteFile : IDisposable
 {
     private const string Suffix = ".part";
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>Twice what a node with the usual settings needs to take writes, if it has its data on the same disk.</summary>
     private const long UsualSpaceBytes = 512L << 20;
@@ -36,17 +35,10 @@ internal sealed partial class CompleteFile : IDisposable
         if (Path.Exists(_path)) throw new IOException($"'{path}' exists already: name another file");
         DeleteAbandoned(_part);
         if (Path.Exists(_part)) throw new IOException($"another command is writing '{path}': wait for it, or name another file");
-        Stream = new FileStream(_part, new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.Write,
-            Share = FileShare.None,
-            BufferSize = 0,
-            UnixCreateMode = OwnerOnly,
-        });
+        Stream = new WriteBackStream(_part);
     }
 
-    public FileStream Stream { get; }
+    public WriteBackStream Stream { get; }
 
     /// <summary>How much of the disk stays free.</summary>
     public long SpaceForOthersBytes { get; private set; }
@@ -99,6 +91,7 @@ internal sealed partial class CompleteFile : IDisposable
     /// <param name="path">Another name in the same directory, for a file that is named by its content.</param>
     public void Complete(string? path = null)
     {
+        Stream.ThrowIfLost();
         if (Sync(Stream.SafeFileHandle) != 0) throw SyncFailure(_part);
         if (!File.Exists(_part))
             throw new IOException($"another command has deleted '{_part}': give each host a directory of its own");
