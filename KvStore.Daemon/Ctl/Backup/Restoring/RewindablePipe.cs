@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using Microsoft.Win32.SafeHandles;
+using KvStore.Daemon.Backup;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
@@ -16,7 +16,7 @@ internal sealed class RewindablePipe : Stream
 
     private readonly Stream _pipe;
     private readonly string _directory;
-    private readonly SafeFileHandle _file;
+    private readonly WriteBackStream _file;
     private readonly AesGcm _cipher = new(RandomNumberGenerator.GetBytes(32), TagBytes);
     private readonly byte[] _plain = new byte[ChunkBytes];
     private readonly byte[] _sealed = new byte[TagBytes + ChunkBytes];
@@ -33,7 +33,7 @@ internal sealed class RewindablePipe : Stream
         var path = Path.Combine(directory, $"kvctl-{Path.GetRandomFileName()}");
         try
         {
-            _file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite);
+            _file = new WriteBackStream(path);
             File.Delete(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -106,7 +106,7 @@ internal sealed class RewindablePipe : Stream
         _cipher.Encrypt(NonceOf(_chunk), _plain.AsSpan(0, count), _sealed.AsSpan(TagBytes, count), _sealed.AsSpan(0, TagBytes));
         try
         {
-            RandomAccess.Write(_file, _sealed.AsSpan(0, TagBytes + count), _chunk * _sealed.Length);
+            _file.Write(_sealed.AsSpan(0, TagBytes + count));
         }
         catch (IOException e)
         {
@@ -119,7 +119,7 @@ internal sealed class RewindablePipe : Stream
     private void Load(long chunk)
     {
         var count = BytesOf(chunk);
-        _ = RandomAccess.Read(_file, _sealed.AsSpan(0, TagBytes + count), chunk * _sealed.Length);
+        _ = RandomAccess.Read(_file.SafeFileHandle, _sealed.AsSpan(0, TagBytes + count), chunk * _sealed.Length);
         _cipher.Decrypt(NonceOf(chunk), _sealed.AsSpan(TagBytes, count), _sealed.AsSpan(0, TagBytes), _plain.AsSpan(0, count));
         _chunk = chunk;
     }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Backup;
 
 namespace KvStore.Daemon.Ctl.Framework.Output;
 
@@ -16,6 +17,7 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
     private const short WritableEvent = 4;
 
     private readonly byte[] _buffer = new byte[64 * 1024];
+    private readonly FileWriteBack _writeBack = new(descriptor);
     private int _used;
     private string? _failure;
 
@@ -82,9 +84,11 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
         if (_failure is not null) throw new IOException(_failure);
         while (!bytes.IsEmpty)
         {
-            var written = Write(descriptor, bytes, bytes.Length);
-            if (written >= 0) bytes = bytes[(int)written..];
-            else if (!Judge(Marshal.GetLastPInvokeError())) return;
+            var part = _writeBack.NextOf(bytes);
+            var written = (int)Write(descriptor, part, part.Length);
+            var error = written < 0 ? Marshal.GetLastPInvokeError() : _writeBack.OnWritten(written);
+            if (error != 0 && !Judge(error)) return;
+            bytes = bytes[Math.Max(0, written)..];
         }
     }
 
