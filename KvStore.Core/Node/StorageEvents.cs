@@ -66,7 +66,7 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
     public void OnSync(long durationNs, int records, int bytes)
     {
         context.SyncTimes.Add(durationNs, context.NowNs);
-        context.SlowSyncs.Add(durationNs, context.NowNs);
+        context.SlowSyncs.Add(durationNs, bytes, context.NowNs);
         context.Observer.OnSync(durationNs, records, bytes);
         if (_isOpen) context.Storage().NoteLogged(bytes);
     }
