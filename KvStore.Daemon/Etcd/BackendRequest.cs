@@ -19,7 +19,9 @@ internal sealed class BackendRequest(EtcdExchange? exchange) : LocalRequest<byte
     protected override bool TryRead(in Answer answer, out byte[] result)
     {
         result = answer.Body.ToArray();
-        return answer.Type != FrameType.Error;
+        if (answer.Type != FrameType.Error) return true;
+        if (exchange is not { MayBeShed: true }) return false;
+        return exchange.IsShed = answer.Error.IsPrimaryOverloaded;
     }
 
     protected override EtcdException NoMemory() => exchange!.NoMemoryForResponse;

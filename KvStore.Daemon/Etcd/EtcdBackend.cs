@@ -21,6 +21,12 @@ internal sealed class EtcdBackend : IDisposable
     /// <summary>About the memory of one parsed operation of a transaction, which may be fifty times its encoded size.</summary>
     private const int OperationBytes = 320;
 
+    /// <summary>A call passes the thread pool's queue several times.</summary>
+    private const long MaxPoolDelayNs = 150_000_000;
+
+    /// <summary>A connection with fewer calls in flight has not filled that queue.</summary>
+    private const int FewCalls = 32;
+
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
@@ -31,6 +37,7 @@ internal sealed class EtcdBackend : IDisposable
     private static readonly Principal s_listener = new(Identity.Listener, "the etcd listener");
 
     private readonly IClock _clock;
+    private readonly ThreadPoolDelay _poolDelay;
     private readonly PeriodicTimer _enabling = new(s_retryPause);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isDisposed;
@@ -40,6 +47,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
         Watches = new WatchHub(request => HistoryAsync(null, request), log);
+        _poolDelay = new ThreadPoolDelay(clock);
         Leader = new LeaderProbe(() => HistoryAsync(null, new HistoryRequest(default, Revision: 0)));
         _ = EnableAtStartAsync();
     }
@@ -73,6 +81,16 @@ internal sealed class EtcdBackend : IDisposable
 
     public ResponseHeader Header(long revision = 0, ulong term = 0) =>
         new() { ClusterId = IdOf(default), MemberId = IdOf(Host.Self), Revision = revision, RaftTerm = term };
+
+    /// <summary>Whether a call must be refused before it is read, because the processors are overloaded.</summary>
+    public bool Sheds(EtcdConnection connection, EtcdMethod method)
+    {
+        // etcd's clients release a lock by a deletion.
+        if (!method.MayBeShed || method.Name == "KV/DeleteRange" || connection.Pending < FewCalls) return false;
+        if (_poolDelay.Read() <= MaxPoolDelayNs) return false;
+        Host.NoteShedding();
+        return true;
+    }
 
     /// <summary>Makes a call on a client's behalf, and returns its small response.</summary>
     public async Task<T> CallAsync<T>(EtcdExchange exchange, EtcdCall call, MessageParser<T> parser)
@@ -198,7 +216,7 @@ internal sealed class EtcdBackend : IDisposable
         if (!hasStarted) throw exchange.IsStream ? EtcdException.NoPrimary : EtcdException.NoLeader;
     }
 
-    /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
+    /// <summary>Returns false if the call was refused for overload, and may be repeated.</summary>
     private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         for (var isRepeat = false; ; isRepeat = true)
@@ -208,7 +226,8 @@ internal sealed class EtcdBackend : IDisposable
             {
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
-                await take(CallReply.Decode(await Submit(pending, exchange, call), out var rest), rest);
+                var reply = await Submit(pending, exchange, call);
+                if (!exchange.IsShed) await take(CallReply.Decode(reply, out var rest), rest);
                 return true;
             }
             catch (EtcdException failure) when (!isRepeat && failure.Kind == EtcdFailure.HistoryIsOff)

@@ -24,6 +24,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
 
         using EtcdExchange exchange = isGrpc ? new GrpcExchange(http) : new GatewayExchange(http);
         exchange.IsStream = method is { IsStream: true };
+        exchange.MayBeShed = method is { MayBeShed: true };
         try
         {
             await exchange.EndAsync(await ServeAsync(exchange, method));
@@ -42,14 +43,16 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
     {
         var connection = exchange.Connection;
         if (method is null) return EtcdMethods.Unimplemented(exchange.Http.Path.ToString());
-        if (!connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
+        if (node.Sheds(connection, method) || !connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
         try
         {
             node.Access.Admit(exchange, method.IsPublic);
             if (await anonymous.RefusalOfAsync(exchange.Http, connection, exchange.Login?.Principal, method.Path) is var (_, refusal))
                 return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
             await method.Serve(node, exchange);
-            return null;
+            if (!exchange.IsShed) return null;
+            node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, GrpcCode.ResourceExhausted);
+            return EtcdException.TooManyRequests;
         }
         catch (EtcdException failure)
         {

@@ -56,6 +56,9 @@ internal interface IListenerHost
     /// <param name="reason">Always the same text for the same cause, because the log counts by it.</param>
     void NoteOverload(string reason);
 
+    /// <inheritdoc cref="Coordinator.NoteShedding"/>
+    void NoteShedding();
+
     /// <summary>Counts and logs a failed authentication or authorization.</summary>
     void NoteRefusal(string origin, string reason);
 

@@ -117,6 +117,9 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         var peer = start.Member.Id;
         connection.FrameLimit = Limits.FrameBytes;
         if (!TryPut(connection, peer, lane)) return;
+
+        // Replication completes the writes of all clients. With the share of one client, it would starve on a busy loop.
+        if (lane != PeerLane.Bulk) connection.Prioritize();
         try
         {
             await FrameReceiver.RunAsync(connection, (in Frame frame) =>

@@ -61,7 +61,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
                     : ToException(reply, policy.OutcomeOf(reply));
 
             // Another node would only forward the write to the same primary.
-            avoid = IsPrimaryOverloaded(reply.Error) ? null : channel;
+            avoid = reply.Error is { IsPrimaryOverloaded: true } ? null : channel;
             if (pauseMs > 0) await Pause(pauseMs, cancellation).ConfigureAwait(false);
         }
     }
@@ -111,9 +111,6 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
     private static bool IsOutsideCluster(ErrorReply? error) => error
         is { Code: KvError.NotInitialized }
         or { Code: KvError.Unavailable, Partition: null, Retryable: true, Outcome: not Outcome.Unknown };
-
-    private static bool IsPrimaryOverloaded(ErrorReply? error) =>
-        error is { Code: KvError.Overloaded, Outcome: Outcome.NotApplied, Leader: > 0 };
 
     private void Learn(ErrorReply? error, in Target target)
     {

@@ -90,6 +90,9 @@ public sealed class FrameConnection : IDisposable
     /// <inheritdoc cref="ILink.TakesTurns"/>
     public bool TakesTurns => _link.TakesTurns;
 
+    /// <inheritdoc cref="ILink.Prioritize"/>
+    internal void Prioritize() => _link.Prioritize();
+
     /// <summary>The largest length field accepted; raised once the handshake is done.</summary>
     public int FrameLimit { get; set; } = Limits.HandshakeFrameBytes;
 

@@ -22,4 +22,9 @@ public interface ILink : IDisposable
 
     /// <summary>Nothing more will be sent. Not during <see cref="SendAsync"/>.</summary>
     void EndSending();
+
+    /// <summary>Gives the link precedence over the others that <see cref="TakesTurns"/> with it.</summary>
+    internal void Prioritize()
+    {
+    }
 }

@@ -39,6 +39,8 @@ public sealed class TlsLink : ILink
 
     public bool TakesTurns => _below.TakesTurns;
 
+    void ILink.Prioritize() => _below.Prioritize();
+
     /// <summary>Performs the server side of the handshake.</summary>
     /// <param name="below">The underlying link, which the result owns unless this fails.</param>
     /// <param name="keys">The caller says which one it expects. If that is none of them, the last one answers.</param>

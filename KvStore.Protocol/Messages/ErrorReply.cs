@@ -56,6 +56,9 @@ public sealed record ErrorReply
     /// <summary>The primary, as far as the answering node knows. 0 = unknown.</summary>
     public ushort Leader { get; init; }
 
+    /// <summary>Whether a primary has refused a write for overload. Only then does that error name a leader.</summary>
+    internal bool IsPrimaryOverloaded => Code == KvError.Overloaded && Outcome == Outcome.NotApplied && Leader > 0;
+
     /// <summary>The operation or key at which the request failed, counted from 0. Null if it is not a single one.</summary>
     public ushort? Operation { get; init; }
 

@@ -44,7 +44,7 @@ public sealed class EventLoop : IDisposable
     /// <summary>Connections that have more to read.</summary>
     private readonly Queue<IWorkItem> _links = new();
 
-    /// <summary>All else, such as shards. It runs when the connections have brought what they have.</summary>
+    /// <summary>All else, such as shards and links with priority. It runs when the connections have brought what they have.</summary>
     private List<IWorkItem> _due = [];
     private List<IWorkItem> _running = [];
     private ulong _lastNumber;
@@ -216,7 +216,7 @@ public sealed class EventLoop : IDisposable
 
     private void Take(IWorkItem item)
     {
-        if (item is LoopLink) _links.Enqueue(item);
+        if (item is LoopLink { HasPriority: false }) _links.Enqueue(item);
         else _due.Add(item);
     }
 

@@ -45,6 +45,8 @@ public sealed class LoopLink : ILink, IWorkItem
 
     public EventLoop Loop => _loop;
 
+    internal bool HasPriority { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     /// <summary>Whether the other side sends nothing more, or the link is closed. Received bytes may still be unread.</summary>
     public bool HasEnded => _isEnding || Volatile.Read(ref _isDisposed) != 0;
 
@@ -73,6 +75,8 @@ public sealed class LoopLink : ILink, IWorkItem
     }
 
     public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes) => _sender.SendAsync(bytes);
+
+    void ILink.Prioritize() => HasPriority = true;
 
     public void EndSending()
     {
@@ -122,7 +126,7 @@ public sealed class LoopLink : ILink, IWorkItem
 
     private void Receive()
     {
-        if (!_receiver.Receive(_isEnding)) return;
+        if (!_receiver.Receive(_isEnding, HasPriority)) return;
         _isDue = true;
         _loop.Post(this);
     }

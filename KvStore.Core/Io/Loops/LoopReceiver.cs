@@ -16,6 +16,7 @@ internal sealed class LoopReceiver(Socket socket, Action resume) : PipeReader, I
 {
     /// <summary>After so many bytes, the loop serves others first.</summary>
     private const int BytesInARow = 32 << 10;
+    private const int PriorityBytesInARow = 1 << 20;
 
     /// <summary>So much is received before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
     private const int PauseBytes = 16 << 10;
@@ -37,9 +38,9 @@ internal sealed class LoopReceiver(Socket socket, Action resume) : PipeReader, I
     /// <summary>Receives what the socket has. Only the loop calls this.</summary>
     /// <param name="isEnding">The other side sends nothing more, or the connection is broken.</param>
     /// <returns>True if there may be more, and it is the turn of other links.</returns>
-    public bool Receive(bool isEnding)
+    public bool Receive(bool isEnding, bool hasPriority)
     {
-        for (var left = BytesInARow; left > 0;)
+        for (var left = hasPriority ? PriorityBytesInARow : BytesInARow; left > 0;)
         {
             int space, received;
             bool mustWake;

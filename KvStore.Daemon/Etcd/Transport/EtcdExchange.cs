@@ -54,6 +54,14 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the listener needs the outcome of a request even if the client has left, or is late.</summary>
     public bool MustFinish { get; set; }
 
+    /// <summary>
+    /// Whether the primary has refused the call's write for overload. An exception would cost more CPU time than the write.
+    /// </summary>
+    public bool IsShed { get; set; }
+
+    /// <inheritdoc cref="EtcdMethod.MayBeShed"/>
+    public bool MayBeShed { get; set; }
+
     public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
 
     protected IHttpResponseFeature Response { get; } = http.Feature<IHttpResponseFeature>();

@@ -35,7 +35,7 @@ internal sealed class GrpcExchange : EtcdExchange
         return default;
     }
 
-    private static string PercentEncoded(string text) =>
+    private static string PercentEncoded(string text) => !text.AsSpan().ContainsAnyExceptInRange(' ', '~') && !text.Contains('%') ? text :
         string.Concat(Encoding.UTF8.GetBytes(text).Select(letter => letter is >= 0x20 and <= 0x7e and not (byte)'%' ? $"{(char)letter}" : $"%{letter:X2}"));
 
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, long laterBytes = 0)

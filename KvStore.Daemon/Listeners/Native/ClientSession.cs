@@ -37,6 +37,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     private readonly ClientMemory.Buffered _unread;
     private readonly ClientMemory.Buffered _arriving;
     private PollSink? _polls;
+    private QueueProbe _probe;
     private ulong _topologyVersion;
     private int _pending;
     private int _expectedReplyBytes = FirstExpectedReplyBytes;
@@ -218,6 +219,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
                 _channel.TrySend(FrameType.Pong, frame.RequestId, default);
                 return true;
             case FrameType.Pong:
+                _probe.OnPong(_clock.BootTimeNs);
                 return true;
             case FrameType.Hello:
                 _channel.SendError(0, KvError.InvalidRequest, "a second Hello");
@@ -257,11 +259,14 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
 
         var isPoll = frame.Type == FrameType.Changes;
         if (isPoll) Interlocked.Decrement(ref _pending);
+        var nowNs = _clock.BootTimeNs;
+        if (frame.Type == FrameType.Write && Pending > 1 && _probe.OnWrite(nowNs)) _channel.TrySend(FrameType.Ping, 0, default);
         var context = new RequestContext
         {
             Sink = isPoll ? _polls ??= new PollSink(this) : this,
             Id = frame.RequestId,
-            DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
+            DeadlineNs = nowNs + (remainingMs * 1_000_000),
+            WaitedNs = _probe.WaitNs(nowNs),
             Principal = principal,
             Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin) : null,
             Client = _address,

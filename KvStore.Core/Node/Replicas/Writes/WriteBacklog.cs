@@ -47,7 +47,13 @@ internal sealed class WriteBacklog(Prng random)
     /// <inheritdoc cref="Runtime.NodeContext.BaseWriteNs"/>
     public long BaseWriteNs { get; set; }
 
-    public long TargetNs => Math.Max(MinTargetNs, 4 * BaseWriteNs);
+    /// <summary>The limit in time for the other queues on the path of a write.</summary>
+    public long MaxWaitNs => 2 * TargetNs;
+
+    private long TargetNs => TargetNsFor(0, BaseWriteNs);
+
+    /// <summary>Returns how long a write of this size may wait.</summary>
+    public static long TargetNsFor(int bytes, long baseWriteNs) => Math.Max(MinTargetNs, Math.Max(4 * baseWriteNs, bytes * TargetNsPerByte));
 
     /// <summary>Whether a new write must be refused.</summary>
     public bool Refuses(in WriteFlow flow, int bytes, long nowNs)
@@ -55,7 +61,7 @@ internal sealed class WriteBacklog(Prng random)
         if (Cost <= MinLimit || CurrentLate(nowNs) is not { } late || !HasQueue(late)) return false;
 
         // Each write that has completed in time since raises the limit, so it soon follows a rising capacity.
-        var targetNs = Math.Max(TargetNs, bytes * TargetNsPerByte);
+        var targetNs = TargetNsFor(bytes, BaseWriteNs);
         var limit = Math.Max(MinLimit, (long)(late.CostPerNs * targetNs)) + (_completed - late.Completed);
 
         // The chance rises up to twice the limit. With a sharp limit, the clients that have just been answered would
