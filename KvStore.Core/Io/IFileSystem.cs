@@ -65,6 +65,11 @@ public interface IFile : IDisposable
     /// </summary>
     bool TryReadNow(long offset, Span<byte> buffer);
 
+    /// <summary>Begins to load a range into the page cache, and does not wait for it. This is only a hint.</summary>
+    void ReadAhead(long offset, long length)
+    {
+    }
+
     /// <summary>Drops synced data from the page cache, so that the next read of the range comes from the disk. This is only a hint.</summary>
     /// <returns>The range that was dropped, which may be larger.</returns>
     (long From, long To) DropCached(long offset, long length);

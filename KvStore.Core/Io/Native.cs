@@ -39,6 +39,9 @@ internal static unsafe partial class Native
     /// <summary>RWF_NOWAIT: a read ends where the page cache does.</summary>
     public const int NoWait = 8;
 
+    /// <summary>POSIX_FADV_WILLNEED.</summary>
+    public const int WillNeed = 3;
+
     /// <summary>POSIX_FADV_DONTNEED.</summary>
     public const int DoNotNeed = 4;
 

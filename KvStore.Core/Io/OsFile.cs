@@ -51,6 +51,8 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, Dire
         }
     }
 
+    public void ReadAhead(long offset, long length) => _ = Native.Advise(descriptor, offset, length, Native.WillNeed);
+
     public (long From, long To) DropCached(long offset, long length) =>
         DropCached(offset, length, UsualFolioBytes, s_maxFolioBytes);
 

@@ -275,6 +275,12 @@ public sealed class SimDisk : IFileSystem
         }
     }
 
+    /// <summary>Gets the path, offset and length of each read that may wait.</summary>
+    internal Action<string, long, long>? Reading { get; set; }
+
+    /// <summary>The same for each <see cref="IFile.ReadAhead"/>.</summary>
+    internal Action<string, long, long>? ReadingAhead { get; set; }
+
     internal int OnRead(string path, SimInode inode, long offset, Span<byte> buffer)
     {
         lock (_lock)

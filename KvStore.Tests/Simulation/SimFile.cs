@@ -14,6 +14,7 @@ internal sealed class SimFile(SimDisk disk, string path, SimInode inode, bool wr
     public int Read(long offset, Span<byte> buffer)
     {
         CheckOpen(false);
+        disk.Reading?.Invoke(Path, offset, buffer.Length);
         return disk.OnRead(Path, inode, offset, buffer);
     }
 
@@ -21,6 +22,12 @@ internal sealed class SimFile(SimDisk disk, string path, SimInode inode, bool wr
     {
         CheckOpen(false);
         return disk.OnReadNow(Path, inode, offset, buffer);
+    }
+
+    public void ReadAhead(long offset, long length)
+    {
+        CheckOpen(false);
+        disk.ReadingAhead?.Invoke(Path, offset, length);
     }
 
     public (long From, long To) DropCached(long offset, long length)
