@@ -117,6 +117,22 @@ internal sealed unsafe class ReadContext
         }
     }
 
+    /// <summary>Asks for the next block that a get lacks. Returns false if it lacks none.</summary>
+    public bool ReadAhead(ReadOnlySpan<byte> key, BlockAccess pass, int maxValueBytes) =>
+        Find(key, includeOverlay: false, pass, maxValueBytes, out _, out _) == Lookup.NeedsDisk;
+
+    /// <summary>Asks each level for the blocks with which a scan begins.</summary>
+    public void ReadAhead(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, BlockAccess pass, int moreBytes)
+    {
+        var (partition, generation) = (_store!.Id, _view!.Generation);
+        byte[] first = [.. StorageKey.Prefix(partition, generation, _space), .. start];
+        byte[] bound = [.. StorageKey.Prefix(partition, generation, (byte)(end.IsEmpty ? _space + 1 : _space)), .. end];
+        Span<ulong> prefixes = stackalloc ulong[KeyPrefixes.MaxDepth];
+        var levels = new List<RecordCursor>();
+        _view.Tables.AddCursors(levels, first, bound, pass, prefixes[..KeyPrefixes.SharedBy(first, bound, prefixes)]);
+        foreach (var level in levels) ((LevelCursor)level).ReadAhead(first, bound, moreBytes);
+    }
+
     /// <summary>Whether the active memtable has a record of the key.</summary>
     public bool IsInActiveMemTable(ReadOnlySpan<byte> key) => _view!.Active.Find(key, _state.Index, _space) != null;
 

@@ -96,7 +96,8 @@ internal sealed class HungDiskTests
         var primary = cluster.LeaderOf(Key);
         cluster[primary].Storage.FlushAll();
         cluster.SchedulerOf(primary).IsHeld = lane =>
-            lane.StartsWith("client-reads", StringComparison.Ordinal) || lane.StartsWith("scans", StringComparison.Ordinal);
+            lane.StartsWith("client-reads", StringComparison.Ordinal) || lane.StartsWith("scans", StringComparison.Ordinal)
+            || lane.StartsWith("exports", StringComparison.Ordinal);
         using var several = new FrameBuffer();
         GetRequest.Encode(several, ReadConsistency.Local, [new GetKey(Encoding.UTF8.GetBytes(Key)), new GetKey("other"u8.ToArray())]);
         var partition = cluster.PartitionOf(Key).Value;

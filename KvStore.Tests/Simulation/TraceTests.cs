@@ -106,7 +106,7 @@ internal sealed class TraceTests
         var primary = cluster.LeaderOf(Key);
         var asked = askPrimary ? primary : OtherThan(primary);
         cluster[primary].Storage.FlushAll();
-        foreach (var lane in Enumerable.Range(0, 16)) cluster.SchedulerOf(primary).LaneDelays[$"client-reads-{lane}"] = 300 * Millisecond;
+        foreach (var lane in Enumerable.Range(0, 16)) cluster.SchedulerOf(primary).LaneDelays[$"client-reads-cold-{lane}"] = 300 * Millisecond;
         var steps = Get("value");
         var slowest = steps.MaxBy(step => step.TookUs);
         (slowest.Kind, slowest.Node).ShouldBe((StepKind.Queue, (ushort)primary), Shown(steps));

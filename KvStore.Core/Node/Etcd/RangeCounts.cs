@@ -15,7 +15,7 @@ internal sealed class RangeCounts
 
     private readonly List<Entry> _entries = [];
 
-    /// <summary>Derives a count from an earlier range with the same end. Returns null if there is none.</summary>
+    /// <summary>Derives a count from an earlier range with the same end, which it replaces. Returns null if there is none.</summary>
     public long? Take(Keyspace keyspace, KeyRange keys, long revision)
     {
         Entry? known;
@@ -34,6 +34,9 @@ internal sealed class RangeCounts
         if (!isKept) return null;
         keyspace.Visit(known.Keys with { End = keys.Start }, revision, () => false, (in _) => count-- >= 0);
         lock (_entries) _entries.Remove(known);
+
+        // The call may begin again on another thread, and must then find the count.
+        Add(keys, revision, count);
         return count;
     }
 

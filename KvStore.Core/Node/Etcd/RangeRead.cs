@@ -47,7 +47,7 @@ internal sealed class RangeRead(RangeRequest request, long capacityBytes, RangeP
         if (usesCounts) _knownCount = counts?.Take(keyspace, _keys, revision);
         var needsValues = !request.KeysOnly || request.SortTarget == SortTarget.Value;
         keyspace.Visit(_keys, request.Revision, () => needsValues && !IsComplete && !IsPartFull, Take);
-        if (usesCounts) counts?.Add(_keys, revision, _knownCount ?? _count);
+        if (usesCounts && _knownCount is null) counts?.Add(_keys, revision, _count);
         Rest?.Next.Revision = revision;
 
         Sort();

@@ -47,7 +47,7 @@ internal sealed class NodeContext
     /// <summary>Runs gets of large values one at a time, so that the free memory that a get has seen is still free when it has read the value.</summary>
     public required WorkerPool LargeReads { get; init; }
 
-    /// <summary>Runs clients' scans and exports.</summary>
+    /// <summary>Runs clients' scans.</summary>
     public required WorkerPool Scans { get; init; }
 
     /// <summary>Runs the etcd calls that have turned out to read many records, so that short scans do not wait behind them.</summary>

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 
 namespace KvStore.Core.Node.Runtime;
 
@@ -25,6 +26,7 @@ public sealed class WorkerPool : IDisposable
     private readonly Queue<Worker> _idle;
     private readonly FairQueue _fair = new();
     private readonly FairShares _clientBytes = new(MaxClientBytes);
+    private WorkerPool? _cold;
     private int _orderedItems;
     private long _orderedBytes;
     private volatile bool _isClosed;
@@ -37,6 +39,16 @@ public sealed class WorkerPool : IDisposable
         _workers = [.. Enumerable.Range(0, threads).Select(i => new Worker(this, scheduler.CreateLane($"{name}-{i}", inBackground)))];
         _idle = new Queue<Worker>(_workers);
     }
+
+    /// <summary>The threads that may wait for the disk: those of a second pool, or else this pool's own.</summary>
+    internal WorkerPool Cold => _cold ?? this;
+
+    /// <summary>
+    /// Creates a pool whose threads never wait for a table. They run client work as a <see cref="CachedAttempt"/>. If
+    /// that needs the disk, the work runs again in <see cref="Cold"/>.
+    /// </summary>
+    internal static WorkerPool ForReads(IScheduler scheduler, string name, int threads, int coldThreads) =>
+        new(scheduler, name, threads) { _cold = new WorkerPool(scheduler, $"{name}-cold", coldThreads) };
 
     /// <summary>Queues work behind the partition's earlier work, without a limit.</summary>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
@@ -75,11 +87,18 @@ public sealed class WorkerPool : IDisposable
     public bool TryPost(in ClientAddress client, int bytes, Action work, long deadlineNs = long.MaxValue)
     {
         bytes += ClientItemBytes;
-        var host = client.Host;
+        var (host, port) = (client.Host, client.Port);
         if (!_clientBytes.TryTake(host, bytes)) return false;
-        if (TryEnqueue(Run, deadlineNs, host, client.Port)) return true;
+        if (TryEnqueue(_cold is null ? Run : RunCached, deadlineNs, host, port)) return true;
         _clientBytes.Return(host, bytes);
         return false;
+
+        // Cold work keeps its bytes here, so the second queue is bounded and need not refuse it.
+        void RunCached()
+        {
+            if (CachedAttempt.TryRun(work)) _clientBytes.Return(host, bytes);
+            else if (!Cold.TryEnqueue(Run, deadlineNs, host, port)) Run();
+        }
 
         void Run()
         {
@@ -104,6 +123,7 @@ public sealed class WorkerPool : IDisposable
         var late = new List<Action>();
         lock (_gate) _fair.TakeLate(nowNs, late);
         foreach (var work in late) work();
+        _cold?.EndLate(nowNs);
     }
 
     /// <summary>Closes the pool and waits for its threads. Client work that is still queued then runs on the calling thread.</summary>
@@ -112,6 +132,7 @@ public sealed class WorkerPool : IDisposable
         lock (_gate) _isClosed = true;
         foreach (var worker in _workers) worker.Lane.Dispose();
         while (TakeNext() is { } work) work();
+        _cold?.Dispose();
     }
 
     private void ReleaseOrdered(int bytes)

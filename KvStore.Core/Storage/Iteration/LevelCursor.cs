@@ -29,6 +29,10 @@ internal sealed class LevelCursor(IReadOnlyList<TableFile> tables, BlockAccess a
         Settle();
     }
 
+    /// <inheritdoc cref="TableReader.ReadAhead"/>
+    public void ReadAhead(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end, int moreBytes) =>
+        tables[0].Reader.ReadAhead(first, end, access, moreBytes);
+
     public override void Next()
     {
         _cursor!.Next();

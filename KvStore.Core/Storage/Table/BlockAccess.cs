@@ -16,4 +16,16 @@ internal enum BlockAccess
     /// From kvd's cache or that of the operating system. If a block is in neither, a search ends as <see cref="Lookup.NeedsDisk"/>.
     /// </summary>
     InMemory,
+
+    /// <summary>
+    /// The first pass of a <see cref="ReadAhead"/>. A search asks for a block that is not in the cache, and ends as
+    /// <see cref="Lookup.NeedsDisk"/>.
+    /// </summary>
+    IndexAhead,
+
+    /// <summary>The second pass. It waits for index blocks.</summary>
+    DataAhead,
+
+    /// <summary>The third pass. It waits for all blocks but those of large values.</summary>
+    ValueAhead,
 }

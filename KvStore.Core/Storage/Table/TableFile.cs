@@ -112,6 +112,7 @@ internal sealed class TableFile(
 
     private TableReader OpenReader()
     {
+        if (CachedAttempt.IsRunning) throw new ColdReadException();
         lock (_opening)
         {
             _reader ??= TableReader.Open(fs, Path, Info, cache);

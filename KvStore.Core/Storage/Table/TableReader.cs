@@ -14,6 +14,9 @@ internal sealed unsafe class TableReader : IDisposable
     /// <summary>A larger filter that the cache cannot keep is not used. Reading it for each get would cost more than the blocks that it saves.</summary>
     private const int MaxUnkeptFilterBytes = 4 * TableFormat.BlockBytes;
 
+    /// <summary>No more of one block is read ahead, because a reply may have no room for a large value.</summary>
+    private const int MaxAheadBytes = 64 << 10;
+
     private readonly IFile _file;
     private readonly BlockCache _cache;
     private readonly TableFooter _footer;
@@ -140,6 +143,16 @@ internal sealed unsafe class TableReader : IDisposable
         return depth == 0 || _isFilterCorrupt || AskFilter(prefixes[depth - 1], BlockAccess.Cached) != Lookup.Absent;
     }
 
+    /// <summary>Asks for the first block of a scan, and for some bytes behind it if the scan reaches them.</summary>
+    public void ReadAhead(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end, BlockAccess pass, int moreBytes)
+    {
+        if (FindBlock(first, pass, out var from) != Lookup.Found || pass != BlockAccess.DataAhead) return;
+        CheckAddress(from, _bytes, Path);
+        var last = FindBlock(end, BlockAccess.InMemory, out var to) == Lookup.Found ? to.Offset + to.Length : FrameStart;
+        var bytes = Math.Clamp(last - from.Offset, from.Length, from.Length + moreBytes);
+        _file.ReadAhead(from.Offset, bytes + TableFormat.TrailerBytes);
+    }
+
     /// <summary>Reads a block for a scan through the cache. The caller releases it.</summary>
     public BlockRef ReadBlock(BlockAddress address, BlockKind kind)
     {
@@ -169,6 +182,13 @@ internal sealed unsafe class TableReader : IDisposable
     private bool TryReadBlock(BlockAddress address, BlockKind kind, BlockAccess access, out BlockRef block)
     {
         if (_cache.TryGet(FileNumber, address.Offset, counts: true, out block)) return true;
+        if ((access, kind) is (BlockAccess.IndexAhead, _) or (BlockAccess.DataAhead, not BlockKind.Index)
+            or (BlockAccess.ValueAhead, BlockKind.Value))
+        {
+            _file.ReadAhead(address.Offset, Math.Min(address.Length + TableFormat.TrailerBytes, MaxAheadBytes));
+            return false;
+        }
+
         var loaded = Load(address, kind, mayWait: access != BlockAccess.InMemory);
         if (loaded == null) return false;
         block = _cache.Insert(loaded, FileNumber, address.Offset);
@@ -290,9 +310,10 @@ internal sealed unsafe class TableReader : IDisposable
         try
         {
             var stored = CachedBlock.Content(block);
-            if (mayWait) Read(_file, address.Offset, stored);
+            if (mayWait && !CachedAttempt.IsRunning) Read(_file, address.Offset, stored);
             else if (!_file.TryReadNow(address.Offset, stored))
             {
+                if (mayWait) throw new ColdReadException();
                 _cache.Free(block);
                 return null;
             }

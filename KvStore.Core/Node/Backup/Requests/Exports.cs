@@ -33,6 +33,9 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Export> _idle = [];
     private readonly FairShares _places = new(MaxExports);
+
+    /// <summary>An export waits for the disk, and cannot read a part twice. So it does not run among the scans.</summary>
+    private readonly WorkerPool _workers = new(context.Scheduler, "exports", context.Options.Shards);
     private ulong _last = starts << 32;
 
     /// <summary>Begins an export, and answers with its first part.</summary>
@@ -115,6 +118,7 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
     /// <summary>Ends idle exports.</summary>
     public void Tick()
     {
+        _workers.EndLate(context.NowNs);
         List<Export> silent;
         lock (_gate)
         {
@@ -125,9 +129,10 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         foreach (var export in silent) End(export);
     }
 
-    /// <summary>Call this when no part is being read any more.</summary>
+    /// <summary>Waits for the parts that are being read, and ends all exports.</summary>
     public void Dispose()
     {
+        _workers.Dispose();
         foreach (var export in _idle.Values) End(export);
         _idle.Clear();
     }
@@ -177,7 +182,7 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
     /// <param name="giveUp">Called in that case.</param>
     private void RunElsewhere(RequestContext request, Action read, Action? giveUp = null)
     {
-        var isPosted = context.Scans.TryPost(request.Client, 0, () =>
+        var isPosted = _workers.TryPost(request.Client, 0, () =>
         {
             if (context.NowNs >= request.DeadlineNs)
             {

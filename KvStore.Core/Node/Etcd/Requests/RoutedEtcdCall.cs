@@ -11,6 +11,8 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -193,7 +195,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             Refuse(failure);
         }
-        catch (Exception cause)
+        catch (Exception cause) when (cause is not ColdReadException)
         {
             Fail(cause);
         }
@@ -205,6 +207,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     private CallResult? Evaluate(bool mayWait)
     {
         if (mayWait && IsLate()) throw EtcdException.TimedOut;
+        if (mayWait && !CachedAttempt.IsRunning) AskForBlocks();
         using var view = Coordinator.Reads.PinBoth(Partition);
         var history = new EtcdHistoryView(view, mayWait);
         _revision = history.Revision;
@@ -223,6 +226,19 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
             _isLong = true;
             return null;
         }
+    }
+
+    private void AskForBlocks()
+    {
+        var store = Coordinator.Reads.StoreOf(Partition);
+        var ahead = new ReadAhead { ReadsValues = check.ReturnsRecords, LimitRecords = call.Range?.Limit ?? 0 };
+        foreach (var (keys, _) in check.Accesses)
+        {
+            if (keys.IsKey) ahead.AddKey(store, keys.Start);
+            else if (!keys.IsEmpty) ahead.AddRange(store, keys.Start, keys.End);
+        }
+
+        ahead.Run();
     }
 
     private bool TryLog(CallResult result, Latch? latch)

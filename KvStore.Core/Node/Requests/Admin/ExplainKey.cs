@@ -34,7 +34,7 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
     /// <summary>Runs on a thread that may wait for the disk, because the record may be in a table.</summary>
     private static void ExplainHere(Coordinator coordinator, RequestContext context, PartitionId partition, byte[] key)
     {
-        var isPosted = coordinator.ThisNode.ClientReads.TryPost(context.Client, key.Length, () =>
+        var isPosted = coordinator.ThisNode.ClientReads.Cold.TryPost(context.Client, key.Length, () =>
         {
             try
             {

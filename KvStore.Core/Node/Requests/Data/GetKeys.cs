@@ -60,7 +60,8 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
             }
 
             if (largeBytes > 0) context.Sink.Announce(largeBytes);
-            new RoutedGet(coordinator, context, partition, _view).AnswerFromDisk(partition, _view.Consistency);
+            new RoutedGet(coordinator, context, partition, _view) { IsCold = largeBytes == 0 }
+                .AnswerFromDisk(partition, _view.Consistency);
         }
         catch (ReplicaGoneException)
         {

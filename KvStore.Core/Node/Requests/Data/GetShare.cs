@@ -3,6 +3,7 @@ using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -72,10 +73,17 @@ internal sealed class GetShare
         Release();
     }
 
+    /// <summary>A read that must begin again on another thread keeps its body.</summary>
     private void Run()
     {
+        Answer();
+        Release();
+    }
+
+    private void Answer()
+    {
         var startedNs = ThisNode.NowNs;
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         try
         {
             if (startedNs >= _context.DeadlineNs)
@@ -101,14 +109,9 @@ internal sealed class GetShare
             // A replica has moved to another node.
             _coordinator.Submit(GetKeys.Of(_body.Span), _context);
         }
-        catch (Exception cause)
+        catch (Exception cause) when (cause is not ColdReadException)
         {
             Refuse(Failure.Of(cause, ThisNode.Log));
-        }
-        finally
-        {
-            SpareBuffers.Return(buffer);
-            Release();
         }
     }
 

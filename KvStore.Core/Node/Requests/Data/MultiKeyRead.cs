@@ -1,5 +1,7 @@
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -13,7 +15,7 @@ internal readonly record struct KeyGroup(PartitionId Partition, WireRevision AtL
 }
 
 /// <summary>
-/// Reads several keys into one reply, on a thread that may wait for the disk. Each <see cref="KeyGroup"/> is read from one
+/// Reads several keys into one reply, on a worker. Each <see cref="KeyGroup"/> is read from one
 /// pinned state, so the reply never shows half a batch. Each key has its own answer or error.
 /// </summary>
 /// <param name="freeBytes">The memory that the client has left.</param>
@@ -33,6 +35,7 @@ internal sealed class MultiKeyRead(Coordinator coordinator, ReadConsistency cons
     /// <param name="mayAnswer">Whether this node may answer for a group.</param>
     public ReadEnd Run(ByteBuffer reply, in GetRequestView view, Predicate<KeyGroup> mayAnswer)
     {
+        if (!CachedAttempt.IsRunning) AskForBlocks(view);
         var writer = GetReply.Begin(reply, view.Count);
         var end = ReadEnd.Answered;
         try
@@ -52,6 +55,14 @@ internal sealed class MultiKeyRead(Coordinator coordinator, ReadConsistency cons
 
         writer.Complete();
         return end;
+    }
+
+    private void AskForBlocks(in GetRequestView view)
+    {
+        var ahead = new ReadAhead { ReadsValues = !view.SizesOnly };
+        foreach (var key in view)
+            ahead.AddKey(coordinator.Reads.StoreOf(KeyGroup.Of(coordinator, key).Partition), key.Key.ToArray());
+        ahead.Run();
     }
 
     /// <summary>Adds the answer for a key, or says why there is none. A corrupt record must not fail the other keys.</summary>

@@ -6,6 +6,7 @@ using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -43,6 +44,9 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         if (view.Count > 1) _group = view.Encoded.ToArray();
     }
 
+    /// <summary>Whether a look into memory has missed the key, so that a second one is not worth a thread hop.</summary>
+    public bool IsCold { get; set; }
+
     public override RequestKind Kind => _group is null ? RequestKind.Get : RequestKind.MultiGet;
 
     public override bool NeedsMajority => _consistency == ReadConsistency.Quorum;
@@ -79,7 +83,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
     }
 
-    /// <summary>Reads the key on a thread that may wait for the disk.</summary>
+    /// <summary>Reads the key on a worker.</summary>
     /// <param name="isLarge">The value may take all of the client's memory, so it is read while no other large one is.</param>
     public void AnswerFromDisk(PartitionId partition, ReadConsistency consistency, bool isLarge = false)
     {
@@ -89,7 +93,8 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             return;
         }
 
-        var reads = isLarge ? Coordinator.ThisNode.LargeReads : Coordinator.ThisNode.ClientReads;
+        var node = Coordinator.ThisNode;
+        var reads = isLarge ? node.LargeReads : IsCold ? node.ClientReads.Cold : node.ClientReads;
         var isPosted = reads.TryPost(Client, (_group ?? _key).Length, () =>
         {
             BegunNs = Coordinator.ThisNode.NowNs;
@@ -186,7 +191,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     private bool TryReply(PartitionId partition, ReadConsistency consistency, int? maxBytes = null)
     {
         if (_group is not null && maxBytes is null) return false;
-        var buffer = SpareBuffers.Rent();
+        using var rental = SpareBuffers.Rent(out var buffer);
         var answered = true;
         try
         {
@@ -194,7 +199,13 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             if (_group is not null)
                 end = new MultiKeyRead(Coordinator, consistency, CapacityBytes).Run(buffer, GetRequestView.Decode(_group), _ => true);
             else if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, _sizesOnly, most);
-            else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, _sizesOnly, out _);
+            else
+            {
+                answered = Coordinator.Reads.TryGetFromMemory(
+                    buffer, partition, _key, consistency, _atLeast, _sizesOnly, out var largeBytes);
+                IsCold = largeBytes == 0;
+            }
+
             if (maxBytes is not null && Coordinator.IsStopping) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
             else if (end == ReadEnd.NotReached) RetryLater(); // The write is on its way from the node that took it. Most come soon, and some never do.
             else if (end == ReadEnd.DoesNotFit) answered = false;
@@ -211,12 +222,11 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             // The replica has moved to another node.
             OnNotPrimary(leader: default);
         }
-        catch (Exception cause)
+        catch (Exception cause) when (cause is not ColdReadException)
         {
             EndWithError(Failure.Of(cause, Coordinator.ThisNode.Log));
         }
 
-        SpareBuffers.Return(buffer);
         return answered;
     }
 }

@@ -2,6 +2,7 @@ using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
 using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -101,6 +102,7 @@ internal sealed class ScanShare : IBarrierCompletion
         var prefix = KeyPrefixes.DeepestOf(_scan.Start.Span, _scan.End.Span);
         foreach (var partition in _partitions.Members())
         {
+            _served++;
             if (prefix is { } hash && TryExclude(partition, hash)) continue;
             _candidates.Add(partition);
         }
@@ -120,7 +122,6 @@ internal sealed class ScanShare : IBarrierCompletion
 
     private void NoteServed(PartitionId partition, long baseNs)
     {
-        _served++;
         _oldestBaseNs = Math.Min(_oldestBaseNs, baseNs);
         _isDetached |= _coordinator.Reads.LacksLeader(partition);
     }
@@ -134,15 +135,25 @@ internal sealed class ScanShare : IBarrierCompletion
             else if (_context.Sink.CapacityBytes < Math.Min(_scan.LimitBytes, LikelyPageBytes)) Fail(KvError.Overloaded, Failure.AnswersWait);
             else ReplyWithRecords();
         }
-        catch (Exception cause)
+        catch (Exception cause) when (cause is not ColdReadException)
         {
             var fault = Failure.Of(cause, _coordinator.ThisNode.Log);
             Fail(fault.Code, fault.Message);
         }
     }
 
+    private void AskForBlocks()
+    {
+        if (_candidates.Count == 0 || _coordinator.ThisNode.NowNs >= _context.DeadlineNs) return;
+        var ahead = new ReadAhead { LimitRecords = _scan.LimitRecords };
+        foreach (var partition in _candidates)
+            ahead.AddRange(_coordinator.Reads.StoreOf(partition), _scan.Start, _scan.End);
+        ahead.Run();
+    }
+
     private void ReplyWithRecords()
     {
+        if (!CachedAttempt.IsRunning) AskForBlocks();
         using var merge = new ScanMerge();
         foreach (var partition in _candidates)
         {

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -44,7 +45,7 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
                 if (Coordinator.ThisNode.NowNs < DeadlineNs) read();
                 else EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
             }
-            catch (Exception cause)
+            catch (Exception cause) when (cause is not ColdReadException)
             {
                 Fail(cause);
             }

@@ -1,10 +1,13 @@
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Watch;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Table;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -126,6 +129,7 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
                 return;
             }
 
+            if (mayWait && !CachedAttempt.IsRunning) AskForBlocks();
             var budget = new ReplyBudget(Math.Min(ThisNode.Options.PollReplyBytes, _context.Sink.CapacityBytes), Request.KeysOnly);
             var reply = new PollReader(_coordinator, _feed, budget, Request.SkipsListings).Read(Request.Positions, _listings);
             if (_coordinator.IsStopping) Refuse(KvError.ShuttingDown, Failure.IsStopping);
@@ -133,11 +137,22 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
             else if (mayWait) SendLarge(reply, budget.Bytes);
             else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => SendLarge(reply, budget.Bytes))) Refuse(KvError.Overloaded, Failure.TooMuchWaits);
         }
-        catch (Exception cause)
+        catch (Exception cause) when (cause is not ColdReadException)
         {
             var fault = Failure.Of(cause, ThisNode.Log);
             Refuse(fault.Code, fault.Message);
         }
+    }
+
+    /// <summary>Only for the listings that begin, because a later reply seldom reaches all partitions.</summary>
+    private void AskForBlocks()
+    {
+        if (_listings is null || Request.IsKey || Request.SkipsListings) return;
+        var ahead = new ReadAhead();
+        var end = ScanRange.SuccessorOf(_feed.Prefix.Span);
+        foreach (var partition in _listings.Keys)
+            ahead.AddRange(_coordinator.Reads.StoreOf(new PartitionId(partition)), _feed.Prefix, end);
+        ahead.Run();
     }
 
     /// <summary>All watchers share a large value until it is encoded. It is not encoded for a connection that would refuse it.</summary>
