@@ -98,6 +98,8 @@ public sealed class Coordinator
 
     internal Node.Etcd.RangeCounts RangeCounts { get; } = new();
 
+    internal Node.Etcd.ShownState EtcdShown { get; } = new();
+
     /// <summary>Reads must not be answered from now on: the store may be closed, and a closed store looks empty.</summary>
     internal bool IsStopping => _stopped;
 
