@@ -83,6 +83,8 @@ public sealed partial class EntryPointTests
         ["PartitionStore.OpenScan"] = "the spans are the bounds of a range",
         ["LocalReads.OpenScan"] = "the spans are the bounds of a range",
         ["ReadContext"] = "the spans are the bounds of a range",
+        ["TableReader.ReadAhead"] = "the spans are the bounds of a range",
+        ["LevelCursor.ReadAhead"] = "the spans are the bounds of a range",
         ["ReadView.Scan"] = "the spans are the bounds of a range",
     };
 

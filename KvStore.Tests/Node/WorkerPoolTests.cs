@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -63,6 +64,28 @@ internal sealed class WorkerPoolTests
         var areDone = others.Wait(TimeSpan.FromSeconds(30));
         hung.Set();
         areDone.ShouldBeTrue($"{others.CurrentCount} wait for the one that hangs");
+    }
+
+    [Test]
+    public void Cold_reads_keep_their_share_of_the_queue_and_end_when_they_are_late_or_the_pool_closes()
+    {
+        var scheduler = new SimScheduler(1);
+        var pool = WorkerPool.ForReads(scheduler, "reads", threads: 1, coldThreads: 0);
+        var (taken, done) = (0, 0);
+        while (taken < 100 && pool.TryPost(new ClientAddress(1, 1), 4 << 20, Read, deadlineNs: taken + 1))
+        {
+            taken++;
+            scheduler.RunUntilIdle();
+        }
+
+        (taken, done).ShouldBe((15, 0));
+        pool.EndLate(5);
+        done.ShouldBe(5);
+        pool.TryPost(new ClientAddress(1, 1), 4 << 20, Read).ShouldBeTrue();
+        pool.Dispose();
+        done.ShouldBe(16);
+
+        void Read() => done += CachedAttempt.IsRunning ? throw new ColdReadException() : 1;
     }
 
     [Test]
