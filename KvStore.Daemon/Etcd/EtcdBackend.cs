@@ -103,7 +103,7 @@ internal sealed class EtcdBackend : IDisposable
         try
         {
             // The last quarter of the time is left for the answer.
-            if (!Started.IsCompleted && call.Range is not { Serializable: true })
+            if (!Started.IsCompleted && !check.IsSerializable)
                 await HoldAsync(exchange, call.CalculateSize(), timeout * 0.75);
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
             if (!await TryCallAsync(exchange, checkedCall, take)) await QueueAsync(exchange, checkedCall, take);

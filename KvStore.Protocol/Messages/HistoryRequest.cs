@@ -7,8 +7,8 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// Asks the primary of the <see cref="EtcdKeys"/> for their changes from a revision on, or for one key as it was at a revision.
 /// <code>
-/// u8 flags (1 at the revision, 2 the revision is a log index, 4 a part follows), u64 revision, u32 wait in ms,
-/// bytes16 start, bytes16 end, u16 part
+/// u8 flags (1 at the revision, 2 the revision is a log index, 4 a part follows, 8 from a follower),
+/// u64 revision, u32 wait in ms, bytes16 start, bytes16 end, u16 part
 /// </code>
 /// </summary>
 /// <param name="Revision">An etcd revision. 0 asks only for the current one.</param>
@@ -30,10 +30,15 @@ public sealed record HistoryRequest(KeyRange Keys, long Revision)
     /// </summary>
     internal ushort? Part { get; init; }
 
+    /// <summary>
+    /// Whether only the asked node's own replica answers, and only while it is a follower. No node passes this on.
+    /// </summary>
+    internal bool IsFromFollower { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
-        writer.UInt8((byte)((IsAt ? 1 : 0) | (IsLogIndex ? 2 : 0) | (Part is null ? 0 : 4)));
+        writer.UInt8((byte)((IsAt ? 1 : 0) | (IsLogIndex ? 2 : 0) | (Part is null ? 0 : 4) | (IsFromFollower ? 8 : 0)));
         writer.UInt64((ulong)Revision);
         writer.UInt32(WaitMs);
         writer.Bytes16(Keys.Start.Span);
@@ -46,11 +51,18 @@ public sealed record HistoryRequest(KeyRange Keys, long Revision)
     public static HistoryRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
-        var (flags, revision, waitMs) = (reader.ReadFlags(known: 7), (long)reader.ReadUInt64(), reader.ReadUInt32());
+        var (flags, revision, waitMs) = (reader.ReadFlags(known: 15), (long)reader.ReadUInt64(), reader.ReadUInt32());
         var keys = new KeyRange(reader.ReadBytes16().ToArray(), reader.ReadBytes16().ToArray());
         ushort? part = (flags & 4) != 0 ? reader.ReadUInt16() : null;
         reader.End();
         if (revision < 0) throw new WireException(WireError.Malformed, "a revision has at most 63 bits");
-        return new HistoryRequest(keys, revision) { IsAt = (flags & 1) != 0, IsLogIndex = (flags & 2) != 0, WaitMs = waitMs, Part = part };
+        return new HistoryRequest(keys, revision)
+        {
+            IsAt = (flags & 1) != 0,
+            IsLogIndex = (flags & 2) != 0,
+            IsFromFollower = (flags & 8) != 0,
+            WaitMs = waitMs,
+            Part = part,
+        };
     }
 }

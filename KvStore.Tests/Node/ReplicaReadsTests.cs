@@ -73,6 +73,52 @@ public sealed class ReplicaReadsTests
         _ended.ShouldBeEmpty();
     }
 
+    [Test]
+    public void A_barrier_without_a_confirmation_waits_for_all_that_is_committed()
+    {
+        var raft = Leader();
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        raft.Propose(100, out var index).ShouldBe(ProposeResult.Accepted);
+        Settle(raft, applies: false);
+        reads.Add(Barrier(skipsConfirmation: true));
+        _ended.ShouldBeEmpty();
+        raft.OnApplied(index);
+        reads.OnApplied();
+        _ended.ShouldBe([(0, BarrierVerdict.Ready)]);
+    }
+
+    [Test]
+    public void A_barrier_without_a_confirmation_waits_while_a_new_leader_does_not_know_what_is_committed()
+    {
+        var raft = Leader(syncs: false);
+        raft.Commit.ShouldBe(raft.Applied);
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        reads.Add(Barrier(skipsConfirmation: true));
+        _ended.ShouldBeEmpty();
+    }
+
+    [Test]
+    public void A_confirmation_counts_only_in_the_term_of_the_read()
+    {
+        var earlier = new Term(3);
+        var raft = Leader(before: earlier);
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        reads.Add(Barrier(confirms: earlier));
+        reads.Add(Barrier(confirms: raft.Term));
+        reads.OnConfirmed(1);
+        reads.OnApplied();
+        _ended.ShouldBe([(0, BarrierVerdict.NotPrimary), (0, BarrierVerdict.Ready)]);
+    }
+
+    private ReadBarrier Barrier(bool skipsConfirmation = false, Term? confirms = null) => new()
+    {
+        Partition = default,
+        DeadlineNs = long.MaxValue,
+        Completion = new Caller(verdict => _ended.Add((0, verdict))),
+        SkipsConfirmation = skipsConfirmation,
+        ConfirmsTerm = confirms,
+    };
+
     private void Add(ReplicaReads reads, ulong entry, long deadlineNs, Term? term = null) => reads.Add(new ReadBarrier
     {
         Partition = default,
@@ -83,14 +129,14 @@ public sealed class ReplicaReadsTests
     });
 
     /// <summary>Creates the leader of a group that has one replica.</summary>
-    private RaftNode Leader(RaftLog? log = null, Term before = default, bool applies = true)
+    private RaftNode Leader(RaftLog? log = null, Term before = default, bool applies = true, bool syncs = true)
     {
         var group = RaftConfiguration.Of([new Member(new NodeId(1), 1, new ReplicaId(1))]);
         var raft = new RaftNode(
             new RaftOptions(), new ReplicaId(1), group, new HardState(before, default, default), log ?? new RaftLog(), default,
             log?.LastIndex ?? default, new Prng(1));
         raft.Campaign(0);
-        Settle(raft, applies);
+        Settle(raft, applies, syncs);
         raft.Role.ShouldBe(RaftRole.Leader);
         return raft;
     }
@@ -101,13 +147,13 @@ public sealed class ReplicaReadsTests
         Settle(raft);
     }
 
-    private void Settle(RaftNode raft, bool applies = true)
+    private void Settle(RaftNode raft, bool applies = true, bool syncs = true)
     {
         while (raft.HasReady)
         {
             raft.TakeReady(_ready, 0);
             if (_ready.MustPersistHardState) raft.OnHardStateDurable(raft.Term);
-            raft.OnDurable(raft.Term, raft.Log.LastIndex);
+            if (syncs) raft.OnDurable(raft.Term, raft.Log.LastIndex);
             if (applies) raft.OnApplied(_ready.CommitThrough);
         }
     }

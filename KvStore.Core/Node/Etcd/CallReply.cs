@@ -48,6 +48,25 @@ public static class CallReply
     internal static ulong IndexOf(ReadOnlySpan<byte> body) =>
         body is [HasIndex, ..] && BinaryPrimitives.TryReadUInt64LittleEndian(body[1..], out var index) ? index : 0;
 
+    /// <summary>Returns the revision in the header of a response, or 0. It does not parse the records.</summary>
+    internal static long RevisionOf(ReadOnlySpan<byte> body)
+    {
+        // The header is the first field of every response, and its length fits into one byte.
+        const byte HeaderTag = 0x0A;
+        try
+        {
+            if (body is [HasIndex, ..]) body = body[(1 + sizeof(ulong))..];
+            if (body is [HasRest, ..]) body = body[(RestAt + BinaryPrimitives.ReadInt32LittleEndian(body[1..]))..];
+            return body is [(byte)GrpcCode.Ok, HeaderTag, var length, .. var fields]
+                ? ResponseHeader.Parser.ParseFrom(fields[..length]).Revision
+                : 0;
+        }
+        catch (Exception malformed) when (malformed is ArgumentOutOfRangeException or InvalidProtocolBufferException)
+        {
+            return 0;
+        }
+    }
+
     internal static void Encode(ByteBuffer output, IMessage response, RangeRest? rest = null, ulong index = 0)
     {
         if (index != 0)

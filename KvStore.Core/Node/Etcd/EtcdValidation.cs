@@ -23,6 +23,12 @@ public sealed class EtcdValidation
 
     public List<KeyAccess> Accesses { get; } = [];
 
+    /// <summary>The keys on whose records the result depends: all but those that the call only overwrites.</summary>
+    internal List<KeyRange> Reads { get; } = [];
+
+    /// <summary>Whether all its operations are ranges that allow an old state.</summary>
+    internal bool IsSerializable { get; private set; }
+
     /// <summary>Whether the call may add an entry to the log.</summary>
     public bool MayWrite { get; private set; }
 
@@ -46,7 +52,10 @@ public sealed class EtcdValidation
                 WritesOf(call.Txn.Success);
                 WritesOf(call.Txn.Failure);
                 break;
-            case EtcdCall.RequestOneofCase.Compact: check.Accesses.Add(new KeyAccess(EtcdKeys.All, Writes: true)); break;
+            case EtcdCall.RequestOneofCase.Compact:
+                check.Accesses.Add(new KeyAccess(EtcdKeys.All, Writes: true));
+                check.Reads.Add(EtcdKeys.All);
+                break;
             case EtcdCall.RequestOneofCase.LeaseGrant when call.LeaseGrant.TTL > WriteOperationView.LongestEtcdLeaseMs / 1000:
                 throw EtcdException.Of(GrpcCode.OutOfRange, "too large lease TTL");
             case EtcdCall.RequestOneofCase.LeaseGrant when call.LeaseGrant.ID == 0:
@@ -56,6 +65,9 @@ public sealed class EtcdValidation
 
         check.MayWrite = check.Accesses.Exists(access => access.Writes) || call.RequestCase is EtcdCall.RequestOneofCase.Enable
             or EtcdCall.RequestOneofCase.LeaseGrant or EtcdCall.RequestOneofCase.LeaseRevoke or EtcdCall.RequestOneofCase.LeaseKeepAlive;
+        check.IsSerializable = check is { MayWrite: false, ReturnsRecords: true } && (call.Txn is { } txn
+            ? txn.Success.Concat(txn.Failure).All(operation => operation.RequestRange is { Serializable: true })
+            : call.Range is { Serializable: true });
         return check;
     }
 
@@ -122,13 +134,16 @@ public sealed class EtcdValidation
     private void Add(PutRequest put)
     {
         ReturnsRecords |= put.PrevKv;
-        Add(put.Key, ByteString.Empty, writes: true);
+        Add(put.Key, ByteString.Empty, writes: true, reads: put.PrevKv || put.IgnoreValue || put.IgnoreLease);
         if (put.IgnoreValue && !put.Value.IsEmpty) throw EtcdException.Invalid("value is provided");
         if (put.IgnoreLease && put.Lease != 0) throw EtcdException.Invalid("lease is provided");
         if (put.Key.Length > Limits.KeyBytes - EtcdKeys.Prefix.Length)
             throw new EtcdException(GrpcCode.InvalidArgument, $"kvd: a key has at most {Limits.KeyBytes - EtcdKeys.Prefix.Length} bytes");
     }
 
-    private void Add(ByteString key, ByteString end, bool writes) =>
+    private void Add(ByteString key, ByteString end, bool writes, bool reads = true)
+    {
         Accesses.Add(new KeyAccess(!key.IsEmpty ? EtcdKeys.RangeOf(key.Span, end.Span) : throw EtcdException.EmptyKey, writes));
+        if (reads) Reads.Add(Accesses[^1].Keys);
+    }
 }

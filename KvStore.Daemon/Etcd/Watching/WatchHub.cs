@@ -5,15 +5,18 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Etcd.Watching;
 
-/// <summary>Serves all watches of a node that are up to date with one long poll of the history. It polls only while there are any. Any thread.</summary>
+/// <summary>Serves all watches of a node that are up to date with long polls of the history. It polls only while there are any. Any thread.</summary>
 /// <remarks>
 /// A watch that begins in the past, or whose client reads too slowly, reads the history by itself, and joins when it has reached the hub. Its position is a
 /// revision either way, so it misses and repeats none, and the hub keeps nothing for it.
+///
+/// One poll waits at the primary, which knows of a lone write first. In a stream of writes, that poll is mostly in
+/// transit, while each append tells a follower what is committed. So a second poll waits at this node's follower.
 /// </remarks>
 /// <param name="read">Fails only with an <see cref="EtcdException"/>.</param>
 internal sealed class WatchHub(Func<HistoryRequest, Task<HistoryReply>> read, ILogger log)
 {
-    /// <summary>Each poll confirms the primary, so this is also how soon its loss is noticed.</summary>
+    /// <summary>A poll without rows confirms the primary, so this is also how soon its loss is noticed.</summary>
     private const uint PollMs = 1_000;
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
@@ -22,6 +25,7 @@ internal sealed class WatchHub(Func<HistoryRequest, Task<HistoryReply>> read, IL
     private readonly HashSet<Watch> _watches = [];
     private readonly HashSet<IWatchSink> _awaitingProgress = [];
     private bool _isPolling;
+    private bool _isPollingFollower;
 
     /// <summary>The first revision that the watches have not been given.</summary>
     private long _next;
@@ -39,6 +43,12 @@ internal sealed class WatchHub(Func<HistoryRequest, Task<HistoryReply>> read, IL
             {
                 (_isPolling, _next) = (true, Math.Min(watch.Next, current + 1));
                 _ = Task.Run(PollAsync);
+            }
+
+            if (!_isPollingFollower)
+            {
+                _isPollingFollower = true;
+                _ = Task.Run(PollFollowerAsync);
             }
 
             return watch.Next >= _next && _watches.Add(watch);
@@ -70,9 +80,10 @@ internal sealed class WatchHub(Func<HistoryRequest, Task<HistoryReply>> read, IL
             var begun = Environment.TickCount64;
             try
             {
-                var page = await read(new HistoryRequest(EtcdKeys.All, _next) { WaitMs = PollMs });
+                var poll = NextPoll();
+                var page = await read(poll);
                 failingSince = null;
-                if (!Advance(() => Deliver(page))) return;
+                if (!Advance(() => TakeFromPrimary(poll.Revision, page))) return;
             }
             catch (Exception cause)
             {
@@ -85,27 +96,72 @@ internal sealed class WatchHub(Func<HistoryRequest, Task<HistoryReply>> read, IL
         }
     }
 
+    /// <summary>It only delivers sooner. The poll of the primary deals with gaps and outages.</summary>
+    private async Task PollFollowerAsync()
+    {
+        for (var continues = true; continues;)
+        {
+            var poll = NextPoll() with { IsFromFollower = true };
+            var page = await TryReadAsync(poll);
+            if (page is null) await Task.Delay(TimeSpan.FromMilliseconds(PollMs));
+            else if (page.Next <= poll.Revision) await Task.Delay(s_retryPause); // A full shard lets no poll wait.
+            lock (_gate)
+            {
+                if (page is not null) Deliver(poll.Revision, page);
+                ReportProgress();
+                continues = _isPollingFollower = _isPolling;
+            }
+        }
+    }
+
+    /// <summary>Returns null if the follower cannot serve the poll.</summary>
+    private async Task<HistoryReply?> TryReadAsync(HistoryRequest poll)
+    {
+        try
+        {
+            return await read(poll) is { Oldest: 0 } page ? page : null;
+        }
+        catch (Exception cause)
+        {
+            if (cause is not EtcdException) log.LogError(cause, "the etcd listener's poll of its own replica failed");
+            return null;
+        }
+    }
+
+    private HistoryRequest NextPoll()
+    {
+        lock (_gate) return new HistoryRequest(EtcdKeys.All, _next) { WaitMs = PollMs };
+    }
+
+    private void ReportProgress()
+    {
+        foreach (var sink in _awaitingProgress) sink.OnProgress();
+        _awaitingProgress.Clear();
+    }
+
     /// <summary>Returns whether a watch is left afterwards.</summary>
     private bool Advance(Action? step)
     {
         lock (_gate)
         {
             step?.Invoke();
-            foreach (var sink in _awaitingProgress) sink.OnProgress();
-            _awaitingProgress.Clear();
+            ReportProgress();
             return _isPolling = _watches.Count > 0;
         }
     }
 
-    private void Deliver(HistoryReply page)
+    private void TakeFromPrimary(long from, HistoryReply page)
     {
-        if (page.Current < _next - 1)
-        {
-            // Only a forced recovery loses revisions. A client that resumed would wait for the old ones, and miss the new.
-            Fail(EtcdException.Compacted);
-            return;
-        }
+        // Only a forced recovery loses revisions. A client that resumed would wait for the old ones, and miss the new.
+        if (page.Current < from - 1) Fail(EtcdException.Compacted);
+        else Deliver(from, page);
+    }
 
+    /// <param name="from">Where the page begins. The hub may have advanced since, or begun again further back.</param>
+    private void Deliver(long from, HistoryReply page)
+    {
+        if (from > _next || Math.Max(page.Next, page.Oldest) <= _next) return;
+        if (from < _next) page = page with { Changes = [.. page.Changes.Where(change => change.Record.ModRevision >= _next)] };
         var keys = page.Changes.Select(change => (ReadOnlyMemory<byte>)change.Key).Order(KeyComparer.Instance).ToArray();
         if (keys.Length > 0 || page.Oldest != 0) _watches.RemoveWhere(watch => !TryDeliver(watch, page, keys));
         _next = Math.Max(page.Next, page.Oldest);

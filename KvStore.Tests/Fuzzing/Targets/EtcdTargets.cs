@@ -99,7 +99,11 @@ internal static class EtcdTargets
             Name = "etcd-call-reply",
             Covers = [$"{nameof(CallReply)}.{nameof(CallReply.Decode)}"],
             Valid = random => [(byte)GrpcCode.Ok, .. new PutResponse { PrevKv = new KeyValue { Key = Key(random) } }.ToByteArray()],
-            Read = bytes => Decoded.Of([(byte)GrpcCode.Ok, .. CallReply.Decode(bytes).Span]),
+            Read = bytes =>
+            {
+                _ = CallReply.RevisionOf(bytes.Span);
+                return Decoded.Of([(byte)GrpcCode.Ok, .. CallReply.Decode(bytes).Span]);
+            },
             Refuses = [typeof(EtcdException)],
             RoundTrips = true,
         },

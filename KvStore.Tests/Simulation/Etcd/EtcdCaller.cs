@@ -20,10 +20,12 @@ internal sealed class EtcdCaller(SimLink link, ObservedEtcdCalls history)
     public SeenCall Call(int node, EtcdCall call, long lease = 0, Action<SeenCall>? ended = null)
     {
         var seen = Begin(call, lease, native: null);
+        seen.ShownByNode = history.Shown.GetValueOrDefault(node);
         link.Send(node, EtcdValidation.Of(call).MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, call.WriteTo, TimeoutMs, (body, failure) =>
         {
             (seen.CompletedNs, seen.Failure) = (NowNs, failure);
             if (body is not null) Take(seen, body);
+            history.OnShown(node, seen.Revision);
             ended?.Invoke(seen);
         });
         return seen;
@@ -52,6 +54,7 @@ internal sealed class EtcdCaller(SimLink link, ObservedEtcdCalls history)
             {
                 history.Pages.Add(new SeenPage(request, reply, invokedNs, NowNs, before));
                 history.Learn(reply.Current, reply.Compacted);
+                history.OnShown(node, reply.Current);
             }
 
             ended?.Invoke(reply);

@@ -51,7 +51,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
         [
             .. As("etcd-responses", authors.PlaceAnswered()),
             .. As("etcd-rows", authors.MatchRest()),
-            .. As("etcd-order", authors.RealTimeProblems()),
+            .. As("etcd-order", authors.RealTimeProblems(isFaultless)),
             .. As("etcd-responses", authors.PlaceErrors()),
             .. As("etcd-leases", new EtcdLeaseCheck(History, order, authors).Problems(LeasesOn(newest))),
             .. As("etcd-watch", History.Pages.Select(new HistoryPageCheck(History, order, HasShortHistory(cluster)).Problem)),

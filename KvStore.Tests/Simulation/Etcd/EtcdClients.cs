@@ -52,7 +52,12 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
     {
         var write = random.Chance(1, 2) ? _draw.PutOrDelete() : CallDraw.Op(_draw.Put(CallDraw.Bytes($"d{random.Next(40)}")));
         if (random.Chance(2, 3)) caller.Write(node, WriteMode.Fast, write);
-        else caller.Call(node, new EtcdCall { Range = _draw.Range() });
+        else caller.Call(node, random.Next(3) switch
+        {
+            0 => SerializableRange(),
+            1 => new EtcdCall { Txn = _draw.Swap(_draw.Key()) },
+            _ => new EtcdCall { Range = _draw.Range() },
+        });
         if (cluster.World.NowNs < untilNs) Gather(caller, node, untilNs);
     });
 
@@ -103,9 +108,9 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
         var (node, lease) = (caller.Link.AnyNode(), random.Chance(1, 3) ? RecentLease() : 0);
         switch (random.Next(24))
         {
-            case < 3: Call(caller, new EtcdCall { Put = _draw.Put(_draw.Key(), lease) }, lease); break;
+            case < 3: PutAndRead(caller, node, lease); break;
             case < 6: Call(caller, new EtcdCall { Range = _draw.Range() }); break;
-            case 6: Call(caller, new EtcdCall { Range = new RangeRequest(_draw.Range()) { Serializable = true } }); break;
+            case 6: Call(caller, SerializableRange()); break;
             case 7: Call(caller, new EtcdCall { DeleteRange = _draw.Delete() }); break;
             case < 10: Call(caller, new EtcdCall { Txn = _draw.Swap(_draw.Key()) }); break;
             case 10: Transfer(caller); break;
@@ -117,6 +122,13 @@ internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history,
             default: Call(caller, lease == 0 ? new EtcdCall { Enable = new EmptyRequest() } : TimeToLive(lease), lease); break;
         }
     }
+
+    private EtcdCall SerializableRange() => new() { Range = new RangeRequest(_draw.Range()) { Serializable = true } };
+
+    /// <summary>The node's own replica has seldom applied the put when the read arrives.</summary>
+    private void PutAndRead(EtcdCaller caller, int node, long lease) => caller.Call(
+        node, new EtcdCall { Put = _draw.Put(_draw.Key(), lease) }, lease,
+        _ => After(1, () => caller.Call(node, SerializableRange())));
 
     private static EtcdCall TimeToLive(long lease) => new() { LeaseTimeToLive = new LeaseTimeToLiveRequest { ID = lease, Keys = true } };
 

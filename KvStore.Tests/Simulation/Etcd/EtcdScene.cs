@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
 using KvStore.Tests.Simulation.Coordination;
 using Shouldly;
 
@@ -33,6 +34,22 @@ internal sealed class EtcdScene : IDisposable
 
     public static PutRequest Put(string key, string value) => new() { Key = CallDraw.Bytes(key), Value = CallDraw.Bytes(value) };
 
+    /// <summary>Puts a key if it has a version, and otherwise reads it.</summary>
+    public static EtcdCall Swap(string key, long version, string value) => new()
+    {
+        Txn = new TxnRequest
+        {
+            Compare = { new Compare { Key = CallDraw.Bytes(key), Target = Compare.Types.Target.Version, Version = version } },
+            Success = { CallDraw.Op(Put(key, value)) },
+            Failure = { CallDraw.Op(new RangeRequest { Key = CallDraw.Bytes(key) }) },
+        },
+    };
+
+    public static EtcdCall Grant(long lease) => new() { LeaseGrant = new LeaseGrantRequest { ID = lease, TTL = 600 } };
+
+    public static EtcdCall Serializable(string key) =>
+        new() { Range = new RangeRequest { Key = CallDraw.Bytes(key), Serializable = true } };
+
     public Replica ReplicaOn(int node) => Cluster[node].Replicas.First(replica => replica.Id == Cluster.PartitionOf(Tag));
 
     public void RunFor(long durationMs) => Cluster.World.RunFor(durationMs * NsPerMs);
@@ -57,6 +74,20 @@ internal sealed class EtcdScene : IDisposable
     public void Cut(int node, params int[] others)
     {
         foreach (var other in others) Cluster.Network.Cut(new NodeId((ushort)node), new NodeId((ushort)other));
+    }
+
+    /// <summary>Cuts the primary off, and lets its successor make a call. Returns the old one, which still leads.</summary>
+    public int Depose(EtcdCall call)
+    {
+        var first = Primary;
+
+        // By a slow clock it notices late.
+        Cluster.ClockOf(first).DriftPpm = -800_000;
+        Cut(first, Followers);
+        Await(() => Primary != first && ReplicaOn(Primary).Raft.Role == RaftRole.Leader);
+        Await(Caller.Call(Primary, call, call.LeaseGrant?.ID ?? 0)).Response.ShouldNotBeNull();
+        ReplicaOn(first).Raft.Role.ShouldBe(RaftRole.Leader);
+        return first;
     }
 
     /// <summary>Stops or continues the workers that compute the calls with ranges.</summary>

@@ -15,7 +15,8 @@ internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder or
     {
         var (request, reply) = (page.Request, page.Reply);
         if (reply.Current > order.Last) return $"the history ends at {order.Last}, before {page}";
-        if (reply.Compacted < page.Before.Compacted) return $"the compaction has gone back in {page}";
+        var isCurrent = !page.MayBeUnconfirmed && !request.IsFromFollower;
+        if (isCurrent && reply.Compacted < page.Before.Compacted) return $"the compaction has gone back in {page}";
         if (reply.Compacted > page.Before.Compacted && reply.Compacted > history.MostCompactedBy(page.CompletedNs)) return $"no call has compacted {page}";
         var from = !request.IsLogIndex ? request.Revision
             : Math.Min(reply.Current, order.RevisionAfter((ulong)request.Revision - (request.IsAt ? 0UL : 1))) + (request.IsAt ? 0 : 1);

@@ -96,14 +96,7 @@ internal sealed class LatchTests
     public void A_deposed_primary_answers_no_call_from_its_old_state([Range(1, 2)] int seed)
     {
         using var scene = new EtcdScene(seed);
-        var first = scene.Primary;
-
-        // By a slow clock it notices late.
-        scene.Cluster.ClockOf(first).DriftPpm = -800_000;
-        scene.Cut(first, scene.Followers);
-        scene.Await(() => scene.Primary != first && scene.ReplicaOn(scene.Primary).Raft.Role == RaftRole.Leader);
-        scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = EtcdScene.Put("a0", "new") })).Response.ShouldNotBeNull();
-        scene.ReplicaOn(first).Raft.Role.ShouldBe(RaftRole.Leader);
+        var first = scene.Depose(new EtcdCall { Put = EtcdScene.Put("a0", "new") });
         var read = scene.Caller.Call(first, new EtcdCall { Range = new RangeRequest { Key = CallDraw.Bytes("a0") } });
         scene.RunFor(100);
         scene.Cluster.Network.Heal();

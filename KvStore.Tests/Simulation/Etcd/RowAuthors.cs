@@ -63,7 +63,8 @@ internal sealed class RowAuthors(ObservedEtcdCalls history, SerialOrder order)
     })];
 
     /// <summary>A call that begins after another has ended must not take effect before it.</summary>
-    public IEnumerable<string> RealTimeProblems()
+    /// <param name="isFaultless">Whether no primary was deposed, and each node could always reach one.</param>
+    public IEnumerable<string> RealTimeProblems(bool isFaultless = false)
     {
         var ended = new Queue<SeenCall>(history.Calls.Where(seen => _places.ContainsKey(seen.Number) && seen.Native != WriteMode.Fast)
             .OrderBy(seen => seen.CompletedNs));
@@ -75,7 +76,10 @@ internal sealed class RowAuthors(ObservedEtcdCalls history, SerialOrder order)
             if (revision < known || (revision == known && AuthorOf(revision) == seen)) yield return $"revision {known} was reached before {seen}";
         }
 
-        foreach (var page in history.Pages)
+        foreach (var seen in history.Calls.Where(seen => isFaultless && seen.Response is not null))
+            if (seen.Revision < seen.ShownByNode) yield return $"its node had shown {seen.ShownByNode} before {seen}";
+
+        foreach (var page in history.Pages.Where(page => !page.Request.IsFromFollower && (isFaultless || !page.MayBeUnconfirmed)))
         {
             var known = history.Calls.Where(seen => seen.Native == WriteMode.Strong && seen.CompletedNs < page.InvokedNs)
                 .Select(seen => _places.GetValueOrDefault(seen.Number)).Append(page.Before.Revision).Max();

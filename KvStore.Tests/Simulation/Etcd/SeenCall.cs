@@ -17,6 +17,9 @@ internal sealed partial record SeenCall(int Number, EtcdCall Call, long Lease, W
 {
     public long CompletedNs { get; set; } = long.MaxValue;
 
+    /// <summary>The highest revision that the asked node had shown when the call began.</summary>
+    public long ShownByNode { get; set; }
+
     /// <summary>The response to an etcd call. Its header has only the revision.</summary>
     public IMessage? Response { get; set; }
 

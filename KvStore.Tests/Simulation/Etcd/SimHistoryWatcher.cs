@@ -24,7 +24,9 @@ internal sealed class SimHistoryWatcher(EtcdCaller caller, KeyRange keys, long f
     {
         if (_isClosed) return;
         var link = caller.Link;
-        caller.Read(link.AnyNode(), new HistoryRequest(keys, Next) { WaitMs = (uint)link.Random.Next(MaxWaitMs) }, page =>
+        var poll = new HistoryRequest(keys, Next) { WaitMs = (uint)link.Random.Next(MaxWaitMs) };
+        if (link.Random.Chance(1, 4)) caller.Read(link.AnyNode(), poll with { IsFromFollower = true });
+        caller.Read(link.AnyNode(), poll, page =>
         {
             if (page is not null) Next = Math.Max(page.Next, page.Oldest);
             foreach (var change in page?.Changes ?? []) onChange(change);

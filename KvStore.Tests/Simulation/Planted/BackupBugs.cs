@@ -17,8 +17,8 @@ internal static class BackupBugs
     [
         Told("cut-without-latch", "writes wait for a cut", nameof(CutTests),
             new PlantedEdit(
-                Writes + "Latch.cs", "return IsCut || (Ranges is null && EtcdKeys.Contains(key));",
-                "return Ranges is null && EtcdKeys.Contains(key);")),
+                Writes + "Latch.cs", "return IsCut || (Reads is null && EtcdKeys.Contains(key));",
+                "return Reads is null && EtcdKeys.Contains(key);")),
         Told("cut-released-early", "no partition is released before all are pinned", nameof(CutTests),
             new PlantedEdit(
                 Ctl + "CutAttempt.cs", "Failure ??= failure;",

@@ -4,6 +4,9 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class EtcdBugs
 {
     private const string Latches = "KvStore.Core/Node/Replicas/Writes/Latches.cs";
+    private const string Call = "KvStore.Core/Node/Etcd/Requests/RoutedEtcdCall.cs";
+    private const string Reads = "KvStore.Core/Node/Replicas/Reads/ReplicaReads.cs";
+    private const string Poll = "KvStore.Core/Node/Requests/Etcd/ReadHistory.cs";
     private const string History = "KvStore.Core/Node/Etcd/StateMachine/";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
@@ -38,13 +41,54 @@ internal static class EtcdBugs
             Story = "A_call_begins_again_if_another_primary_has_led",
         },
         new("call-without-barrier", "a majority confirms the primary before an etcd call reads",
-            new PlantedEdit(
-                "KvStore.Core/Node/Etcd/Requests/RoutedEtcdCall.cs",
-                "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this })",
-                "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this, "
-                + "Consistency = ReadConsistency.Local })"))
+            new PlantedEdit(Call, "check.MayWrite || check.IsSerializable", "true"))
         {
             Story = "A_deposed_primary_answers_no_call_from_its_old_state",
+        },
+        new("failed-compare-unconfirmed", "a call that writes nothing needs a confirmed primary",
+            new PlantedEdit(Call, "!_needsConfirmation", "true"))
+        {
+            Story = "A_deposed_primary_reports_no_failed_comparison",
+        },
+        new("error-unconfirmed", "a call that fails needs a confirmed primary",
+            new PlantedEdit(Call, "failure.Kind != EtcdFailure.TimedOut", "failure.Kind == EtcdFailure.TimedOut"))
+        {
+            Story = "A_deposed_primary_reports_no_missing_lease",
+        },
+        new("joined-round-unconfirmed", "a round that a latch has joined must be confirmed",
+            new PlantedEdit(Reads, "read.Round <= _confirmedRound", "read.Round <= _confirmedRound + 1"))
+        {
+            Story = "A_deposed_primary_reports_no_failed_comparison_that_has_waited",
+        },
+        new("confirmation-of-later-term", "a call is confirmed in the term in which it has read",
+            new PlantedEdit(Reads, "term != raft.Term", "term > raft.Term"))
+        {
+            Story = "A_confirmation_counts_only_in_the_term_of_the_read",
+        },
+        new("call-before-own-term", "a new primary skips no confirmation until it has applied an entry",
+            new PlantedEdit(Reads, "read.SkipsConfirmation && HoldsAllAcknowledged", "read.SkipsConfirmation"))
+        {
+            Story = "A_barrier_without_a_confirmation_waits",
+        },
+        new("call-before-apply", "a call sees all that was committed when it arrived",
+            new PlantedEdit(Reads, "EndWhenApplied(read, raft.Commit);", "EndWhenApplied(read, raft.Applied);"))
+        {
+            Story = "A_barrier_without_a_confirmation_waits",
+        },
+        new("previous-value-unlatched", "a put that returns the previous record reads its key",
+            new PlantedEdit("KvStore.Core/Node/Etcd/EtcdValidation.cs", "put.PrevKv || put.IgnoreValue", "put.IgnoreValue"))
+        {
+            Story = "A_call_sees_an_acknowledged_fast_write",
+        },
+        new("empty-poll-unconfirmed", "a poll without rows needs a confirmed primary",
+            new PlantedEdit(Poll, "_needsConfirmation && !hasRows", "false"))
+        {
+            Story = "A_deposed_primary_reports_no_progress",
+        },
+        new("serializable-goes-back", "a serializable read shows what its node has shown",
+            new PlantedEdit(Call, "Coordinator.EtcdShown.IsReachedBy(history)", "true"))
+        {
+            Story = "A_serializable_read_shows_what_its_node_has_shown",
         },
         new("provisional-revision-kept", "a response has the revision that its writes have got",
             new PlantedEdit("KvStore.Core/Node/Etcd/Transaction.cs", "if (record.ModRevision == provisional) record.ModRevision = revision;", "")),
@@ -54,6 +98,8 @@ internal static class EtcdBugs
             new PlantedEdit("KvStore.Core/Node/FastWrites/StateMachine/MergeApplier.cs",
                 "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
         new("page-skips-revision", "a page that has waited in vain covers no revision",
-            new PlantedEdit("KvStore.Core/Node/Requests/Etcd/ReadHistory.cs", "read.Send(empty);", "read.Send(empty with { Next = empty.Next + 1 });")),
+            new PlantedEdit(
+                Poll, "EtcdHistoryPage.Read(history, request, term)",
+                "EtcdHistoryPage.Read(history, request with { Revision = request.Revision + (_hasWaited ? 1 : 0) }, term)")),
     ];
 }

@@ -21,12 +21,14 @@ namespace KvStore.Core.Node.Etcd.Requests;
 /// <summary>Runs a <see cref="EtcdEvaluator"/> at the primary, and logs its writes. A call that writes is a computed write.</summary>
 /// <remarks>
 /// <list type="number">
-/// <item>A read barrier confirms the primary. That makes the call linearizable even if it turns out to write nothing.</item>
+/// <item>A read waits until a majority has confirmed the primary. A call that may write does not.</item>
 /// <item>A call that may change keys takes a <see cref="Latch"/> on all that it names.</item>
 /// <item>The function runs on the shard's thread if it needs only a few records that are in memory. Otherwise it runs again, on a worker.</item>
 /// <item>Its batch enters the log as any strong write does, and the response follows when that is applied.</item>
 /// </list>
-/// A plain put reads nothing, and begins at the last step.
+/// The batch enters the log only in the term in which the function ran, so its commit confirms the primary. A call that
+/// turns out to write nothing gets its confirmation afterwards, in the same term. A plain put reads nothing, and begins
+/// at the last step. A serializable read needs no confirmation, and first tries the replica on the client's node.
 /// </remarks>
 internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, EtcdCall call, EtcdValidation check)
     : RoutedEntry(
@@ -39,7 +41,15 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     /// <summary>A call that has read more records begins again on a thread for long scans.</summary>
     private const int MaxShortScanRecords = 2_048;
 
+    /// <summary>A larger response does not wait in memory for its confirmation. The call runs again after that.</summary>
+    private const int MaxHeldBytes = 8 << 10;
+
     private CallInputs _inputs;
+    private bool _isTryingReplica;
+    private bool _needsConfirmation;
+
+    /// <summary>Ends the call when its confirmation has come. Null if the function must run then.</summary>
+    private Action? _heldAnswer;
     private bool _isLong;
     private CallResult? _result;
 
@@ -58,8 +68,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     public override bool MayHaveLargeReply => base.MayHaveLargeReply && check.ReturnsRecords;
 
-    /// <summary>The primary answers if there is one, because an etcd member always shows the writes that it has acknowledged.</summary>
-    public override bool MayServeWithoutLeader => call.Range is { Serializable: true } && Coordinator.Reads.Holds(Partition);
+    public override bool MayServeWithoutLeader => check.IsSerializable && Coordinator.Reads.Holds(Partition);
 
     bool IBarrierCompletion.IsPointless => IsPointless;
 
@@ -70,17 +79,32 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     private Shard Shard => Coordinator.ShardOf(Partition);
 
+    public void Start()
+    {
+        _isTryingReplica = IsKept && !Forwarded && MayServeWithoutLeader;
+        if (_isTryingReplica) ComputeAtReplica();
+        else Coordinator.Route(this);
+    }
+
     public override void ServeWithoutLeader()
     {
         _inputs = new CallInputs(Check);
         ComputeOnWorker(null);
     }
 
+    public override void OnAnswered(in Answer answer, ErrorReply? error)
+    {
+        if (error is null && CallReply.RevisionOf(answer.Body) is > 0 and var revision)
+            Coordinator.EtcdShown.Raise(revision, call.Compact?.Revision ?? 0);
+        base.OnAnswered(answer, error);
+    }
+
     public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
     {
         if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
         else if (verdict == BarrierVerdict.Expired) EndWithError(KvError.DeadlineExceeded, "a majority did not confirm the primary in time");
-        else OnConfirmed(Shard.ReplicaOf(Partition));
+        else if (_heldAnswer is { } answer) answer();
+        else ComputeAtPrimary(Shard.ReplicaOf(Partition));
     }
 
     public override void Complete(PendingWrite write, in WriteEnd end)
@@ -93,12 +117,22 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         }
 
         write.Release();
-        Refuse(new EtcdException(GrpcCode.ResourceExhausted, $"kvd: there are {LeaseQuota.EtcdLeases} leases, which is the limit: revoke unused ones"));
+        var reason = $"kvd: there are {LeaseQuota.EtcdLeases} leases, which is the limit: revoke unused ones";
+        RefuseWhenConfirmed(new EtcdException(GrpcCode.ResourceExhausted, reason), write.Latch);
     }
 
-    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => EtcdEvaluator.WithoutState(call) is { } result
-        ? TryLog(result, null)
-        : shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
+    {
+        if (EtcdEvaluator.WithoutState(call) is { } result) return TryLog(result, null);
+        (_needsConfirmation, _heldAnswer) = (check.MayWrite, null);
+        return shard.TryPostRead(new ReadBarrier
+        {
+            Partition = Partition,
+            DeadlineNs = DeadlineNs,
+            Completion = this,
+            SkipsConfirmation = check.MayWrite || check.IsSerializable,
+        });
+    }
 
     protected override void OnApplied(in WriteEnd end) =>
         Respond(_result!, end.EtcdRevision > 0 ? end.EtcdRevision : _revision, end.Revision.Version.Index.Value);
@@ -130,7 +164,20 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         if (records > MaxShortScanRecords && !_isLong) throw new LongScanException();
     }
 
-    private void OnConfirmed(Replica replica)
+    private void ComputeAtReplica()
+    {
+        _inputs = new CallInputs(Check) { Counts = Coordinator.RangeCounts };
+        BegunNs = StartedNs;
+        Compute(null, mayWait: false);
+    }
+
+    private void AskPrimary()
+    {
+        (_isTryingReplica, BegunNs) = (false, 0);
+        Coordinator.Route(this);
+    }
+
+    private void ComputeAtPrimary(Replica replica)
     {
         var topology = Coordinator.ThisNode.Topology;
         _inputs = new CallInputs(
@@ -141,13 +188,16 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         };
         if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
         {
-            Compute(null, mayWait: false);
+            // This latch claims no key, and waits in no queue. It only binds the write to the term.
+            Compute(check.MayWrite ? new Latch([], DeadlineNs) { Term = replica.Raft.Term } : null, mayWait: false);
             return;
         }
 
-        var keys = check.Accesses.Count == 0 ? null : Latch.Bounded(check.Accesses.ConvertAll(access => access.Keys));
-        replica.Latches.Acquire(new Latch(keys, DeadlineNs)
+        var written = check.Accesses.FindAll(access => access.Writes).ConvertAll(access => access.Keys);
+        var namesKeys = written.Count > 0;
+        replica.Latches.Acquire(new Latch(namesKeys ? Latch.Bounded(written) : null, DeadlineNs)
         {
+            Reads = namesKeys ? Latch.Bounded(check.Reads) : null,
             Granted = latch => Compute(latch, mayWait: false),
             Refused = verdict => Take(null, WriteEnd.Refused(verdict)),
         });
@@ -180,20 +230,28 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     {
         try
         {
-            var result = mayWait || check.Accesses.Count <= MaxRangesNow ? Evaluate(mayWait) : null;
+            var isBehind = false;
+            var result = mayWait || check.Accesses.Count <= MaxRangesNow ? Evaluate(mayWait, out isBehind) : null;
             if (result is null)
             {
-                ComputeOnWorker(latch);
+                if (isBehind) AskPrimary();
+                else ComputeOnWorker(latch);
                 return;
             }
 
-            if (result.Writes.Length == 0) Respond(result, _revision);
+            if (result.Writes.Length == 0) RespondWhenConfirmed(result, latch);
             else if (TryLog(result, latch)) return;
             else EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
         }
+        catch (Exception cause) when (_isTryingReplica && !IsLate()
+            && cause is EtcdException or IOException or ReplicaGoneException)
+        {
+            // The replica may be corrupt or gone, or lack the revision that the call names.
+            AskPrimary();
+        }
         catch (EtcdException failure)
         {
-            Refuse(failure);
+            RefuseWhenConfirmed(failure, latch);
         }
         catch (Exception cause) when (cause is not ColdReadException)
         {
@@ -203,14 +261,43 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         Release(latch);
     }
 
-    /// <summary>Returns null if a worker must do it.</summary>
-    private CallResult? Evaluate(bool mayWait)
+    private void RespondWhenConfirmed(CallResult result, Latch? latch)
+    {
+        if (!_needsConfirmation) Respond(result, _revision);
+        else if (result.Respond(new ResponseHeader()).CalculateSize() > MaxHeldBytes) Confirm(latch!, answer: null);
+        else Confirm(latch!, () => Respond(result, _revision));
+    }
+
+    private void RefuseWhenConfirmed(EtcdException failure, Latch? latch)
+    {
+        if (_needsConfirmation && failure.Kind != EtcdFailure.TimedOut) Confirm(latch!, () => Refuse(failure));
+        else Refuse(failure);
+    }
+
+    private void Confirm(Latch latch, Action? answer)
+    {
+        (_needsConfirmation, _heldAnswer) = (false, answer);
+        var barrier = new ReadBarrier
+        {
+            Partition = Partition,
+            DeadlineNs = DeadlineNs,
+            Completion = this,
+            ConfirmsTerm = latch.Term,
+            Round = latch.Round,
+        };
+        if (!Shard.TryPostRead(barrier)) EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
+    }
+
+    /// <summary>Returns null if a worker must do it, or if the replica is behind what this node has shown.</summary>
+    private CallResult? Evaluate(bool mayWait, out bool isBehind)
     {
         if (mayWait && IsLate()) throw EtcdException.TimedOut;
         if (mayWait && !CachedAttempt.IsRunning) AskForBlocks();
         using var view = Coordinator.Reads.PinBoth(Partition);
         var history = new EtcdHistoryView(view, mayWait);
         _revision = history.Revision;
+        isBehind = _isTryingReplica && !Coordinator.EtcdShown.IsReachedBy(history) && !history.NeedsWorker;
+        if (isBehind) return null;
         try
         {
             if (history.Revision == 0 && call.Enable is null) throw EtcdException.HistoryIsOff;

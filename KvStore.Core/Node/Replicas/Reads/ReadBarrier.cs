@@ -44,6 +44,19 @@ public sealed class ReadBarrier
     /// <summary>The entry of this version must be applied, or visible in the overlay. Quorum reads ignore this, because they see more.</summary>
     public Primitives.Version AtLeast { get; init; }
 
+    /// <summary>
+    /// Whether a leader that has applied an entry of its term only waits until it has applied what it has committed.
+    /// It may have been deposed, so the caller needs another proof that the state is current, or must need none.
+    /// </summary>
+    internal bool SkipsConfirmation { get; init; }
+
+    /// <summary>Set if the caller has read already, after a barrier that skipped the confirmation in this term.</summary>
+    internal Term? ConfirmsTerm { get; init; }
+
+    /// <summary>Whether a follower serves it, too. Only with <see cref="ReadConsistency.Nearest"/>.</summary>
+    internal bool AllowsFollower { get; init; }
+
+    /// <summary>With <see cref="ConfirmsTerm"/>, the caller may name a round that it has joined after its arrival.</summary>
     internal ulong Round { get; set; }
 
     internal LogIndex Required { get; set; }

@@ -19,11 +19,15 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
     /// <summary>Reads that only wait until an entry is applied, in the order of the entries.</summary>
     private readonly PriorityQueue<ReadBarrier, LogIndex> _unapplied = new();
 
+    private ulong _confirmedRound;
+
     public bool IsEmpty => _beforeRound.Count + _inRound.Count + _confirmed.Count + _unapplied.Count == 0;
 
     public void Add(ReadBarrier read)
     {
-        if (raft.Role != RaftRole.Leader)
+        // A confirmation in a later term proves nothing: another leader may have come between.
+        var isOtherTerm = read.ConfirmsTerm is { } term && term != raft.Term;
+        if (isOtherTerm || (raft.Role != RaftRole.Leader && !read.AllowsFollower))
         {
             End(read, BarrierVerdict.NotPrimary);
             return;
@@ -32,6 +36,20 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
         if (read.Consistency == ReadConsistency.Nearest || (read.Consistency == ReadConsistency.Local && HoldsAllAcknowledged))
         {
             EndWhenShown(read);
+            return;
+        }
+
+        if (read.SkipsConfirmation && HoldsAllAcknowledged)
+        {
+            // A follower may have shown these entries already.
+            EndWhenApplied(read, raft.Commit);
+            return;
+        }
+
+        if (read is { ConfirmsTerm: not null, Round: > 0 })
+        {
+            if (read.Round <= _confirmedRound) End(read, BarrierVerdict.Ready);
+            else _inRound.Enqueue(read);
             return;
         }
 
@@ -59,6 +77,7 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
     /// <summary>All rounds up to this one are confirmed.</summary>
     public void OnConfirmed(ulong round)
     {
+        _confirmedRound = round;
         while (_inRound.TryPeek(out var read) && read.Round <= round) _confirmed.Enqueue(_inRound.Dequeue());
     }
 
@@ -101,9 +120,10 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
 
     private static bool IsOver(ReadBarrier read, long nowNs) => read.DeadlineNs <= nowNs || read.Completion.IsPointless;
 
-    private void EndWhenShown(ReadBarrier read)
+    private void EndWhenShown(ReadBarrier read) => EndWhenApplied(read, RequiredToShow(read.AtLeast));
+
+    private void EndWhenApplied(ReadBarrier read, LogIndex required)
     {
-        var required = RequiredToShow(read.AtLeast);
         if (raft.Applied >= required) End(read, BarrierVerdict.Ready);
         else _unapplied.Enqueue(read, required);
     }

@@ -7,7 +7,11 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// <param name="ranges">Null for all of etcd's keys.</param>
 internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
 {
-    public IReadOnlyList<KeyRange>? Ranges => ranges;
+    /// <summary>The keys on whose records the result depends. Null for all.</summary>
+    public IReadOnlyList<KeyRange>? Reads { get; init; } = ranges;
+
+    /// <summary>The keys that it may write. Null for all.</summary>
+    public IReadOnlyList<KeyRange>? Writes { get; } = ranges;
 
     public long DeadlineNs => deadlineNs;
 
@@ -25,6 +29,9 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
 
     public Term Term { get; set; }
 
+    /// <summary>The round of read confirmations that it has joined while it waited, or 0.</summary>
+    public ulong Round { get; set; }
+
     public bool IsGranted { get; set; }
 
     public bool IsReleased { get; set; }
@@ -35,24 +42,26 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
     /// <summary>The last entry that writes one of the keys. Null until there is no earlier latch.</summary>
     public LogIndex? LastConflict { get; set; }
 
-    public bool Overlaps(Latch other)
-    {
-        if (Ranges is null || other.Ranges is null) return true;
-        for (var i = 0; i < Ranges.Count; i++)
-            for (var j = 0; j < other.Ranges.Count; j++)
-                if (Ranges[i].Overlaps(other.Ranges[j])) return true;
-        return false;
-    }
+    public bool Overlaps(Latch other) => Overlap(Reads, other.Writes) || Overlap(Writes, other.Reads);
 
-    public bool Contains(ReadOnlySpan<byte> key)
+    public bool DependsOn(ReadOnlySpan<byte> key)
     {
-        for (var i = 0; i < Ranges?.Count; i++)
-            if (Ranges[i].Contains(key)) return true;
+        for (var i = 0; i < Reads?.Count; i++)
+            if (Reads[i].Contains(key)) return true;
         // No call depends on the partition's other keys, so their writes must not wait behind a queue of calls.
-        return IsCut || (Ranges is null && EtcdKeys.Contains(key));
+        return IsCut || (Reads is null && EtcdKeys.Contains(key));
     }
 
     /// <summary>Replaces many ranges by one around them all, because latches are compared in pairs.</summary>
     public static IReadOnlyList<KeyRange> Bounded(List<KeyRange> ranges) => ranges.Count <= 8 ? ranges
         : [new KeyRange(ranges.Select(range => range.Start).Min(KeyComparer.Instance), ranges.Select(range => range.End).Max(KeyComparer.Instance))];
+
+    private static bool Overlap(IReadOnlyList<KeyRange>? some, IReadOnlyList<KeyRange>? others)
+    {
+        if (some is null || others is null) return true;
+        for (var i = 0; i < some.Count; i++)
+            for (var j = 0; j < others.Count; j++)
+                if (some[i].Overlaps(others[j])) return true;
+        return false;
+    }
 }

@@ -14,7 +14,7 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A latch is granted when every entry in the log that writes one of its keys is applied. From then until its own entry is in the log, no other write to
+/// A latch is granted when every entry in the log that writes a key that it reads is applied. Until its own entry is in the log, no other write to
 /// these keys enters: they wait here, in the order of their arrival. So what it has read is still true at its index. That holds without a condition in the
 /// entry, because an entry is only ever committed behind the entries that its leader had before it. Writes to other keys pass, so computed writes on
 /// different keys share their syncs.
@@ -78,6 +78,10 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
             if (raft.Role != RaftRole.Leader || latch.Term != raft.Term) Refuse(latch, WriteVerdict.NotPrimary);
             else if (shard.NowNs >= latch.DeadlineNs) Refuse(latch, WriteVerdict.Expired);
             else if (!latch.IsReleased && !latch.IsGranted && !IsBlocked(at)) Continue(latch);
+
+            // A call that waits for another often fails its comparison, and then needs a confirmed leader.
+            if (latch is { Round: 0, IsGranted: false, IsReleased: false, IsCut: false, Waiting: null })
+                latch.Round = raft.RequestRead() ?? 0;
         }
 
         Pauses.Settle(shard.NowNs);
@@ -104,7 +108,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         foreach (var operation in EntryOperations.Of(write))
         {
             if (operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange) return true;
-            if (ChangesKey(operation) && latch.Contains(operation.Key)) return true;
+            if (ChangesKey(operation) && latch.DependsOn(operation.Key)) return true;
         }
 
         return false;
@@ -146,6 +150,11 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         {
             latch.IsGranted = true;
             latch.Granted!(latch);
+        }
+        else
+        {
+            // The entry may be a fast write, which would hold up the queue for a whole replication interval.
+            raft.SendDeferred();
         }
     }
 

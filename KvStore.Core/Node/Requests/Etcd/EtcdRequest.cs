@@ -33,7 +33,7 @@ public readonly ref struct EtcdRequest : IRequest<EtcdRequest>
         {
             var call = EtcdCall.Parser.ParseFrom(_body);
             if (CheckLevel(coordinator) is { } fault) coordinator.Refuse<EtcdRequest>(context, fault);
-            else coordinator.Route(new RoutedEtcdCall(coordinator, context, _body, call, EtcdValidation.Of(call)));
+            else new RoutedEtcdCall(coordinator, context, _body, call, EtcdValidation.Of(call)).Start();
         }
         catch (Exception invalid) when (invalid is InvalidProtocolBufferException or EtcdException)
         {
