@@ -13,15 +13,20 @@ internal sealed class BackendRequest(EtcdExchange? exchange) : LocalRequest<byte
 {
     public override bool IsOpen => exchange is not { MustFinish: false, Connection.Http.IsAborted: true };
 
+    /// <summary>
+    /// Whether the primary has refused a client's write for overload. The result is no reply then. An exception would
+    /// cost more CPU time than the write.
+    /// </summary>
+    public bool IsOverloaded { get; private set; }
+
     /// <summary>A small answer fits into the memory that each call has.</summary>
     protected override bool NeedsMemory(in Answer answer) => answer.Body.Length > EtcdConnection.StreamBytes / 4;
 
     protected override bool TryRead(in Answer answer, out byte[] result)
     {
         result = answer.Body.ToArray();
-        if (answer.Type != FrameType.Error) return true;
-        if (exchange is not { MayBeShed: true }) return false;
-        return exchange.IsShed = answer.Error.IsPrimaryOverloaded;
+        IsOverloaded = answer.Type == FrameType.Error && exchange is not null && answer.Error.IsPrimaryOverloaded;
+        return answer.Type != FrameType.Error || IsOverloaded;
     }
 
     protected override EtcdException NoMemory() => exchange!.NoMemoryForResponse;

@@ -87,7 +87,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         // etcd's clients release a lock by a deletion.
         if (!method.MayBeShed || method.Name == "KV/DeleteRange" || connection.Pending < FewCalls) return false;
-        if (_poolDelay.Read() <= MaxPoolDelayNs) return false;
+        if (_poolDelay.Read() <= MaxPoolDelayNs || !HasLastingOverload(connection)) return false;
         Host.NoteShedding();
         return true;
     }
@@ -124,7 +124,9 @@ internal sealed class EtcdBackend : IDisposable
             if (!Started.IsCompleted && !check.IsSerializable)
                 await HoldAsync(exchange, call.CalculateSize(), timeout * 0.75);
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
-            if (!await TryCallAsync(exchange, checkedCall, take)) await QueueAsync(exchange, checkedCall, take);
+            if (await TryCallAsync(exchange, checkedCall, take)) return;
+            exchange.IsShed = exchange.MayBeShed && check.MayWrite && HasLastingOverload(exchange.Connection);
+            if (!exchange.IsShed) await QueueAsync(exchange, checkedCall, take);
         }
         catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
         {
@@ -199,6 +201,13 @@ internal sealed class EtcdBackend : IDisposable
         Waiters.Dispose();
     }
 
+    /// <summary>Notes a sign of overload, and returns false while that may still be a burst.</summary>
+    private bool HasLastingOverload(EtcdConnection connection)
+    {
+        connection.Overload.Note(_clock.BootTimeNs);
+        return connection.Overload.IsSustained(_clock.BootTimeNs);
+    }
+
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
 
     private async ValueTask<bool> StartsWithinAsync(TimeSpan timeout)
@@ -216,7 +225,7 @@ internal sealed class EtcdBackend : IDisposable
         if (!hasStarted) throw exchange.IsStream ? EtcdException.NoPrimary : EtcdException.NoLeader;
     }
 
-    /// <summary>Returns false if the call was refused for overload, and may be repeated.</summary>
+    /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
     private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         for (var isRepeat = false; ; isRepeat = true)
@@ -227,7 +236,8 @@ internal sealed class EtcdBackend : IDisposable
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
                 var reply = await Submit(pending, exchange, call);
-                if (!exchange.IsShed) await take(CallReply.Decode(reply, out var rest), rest);
+                if (pending.IsOverloaded) return false;
+                await take(CallReply.Decode(reply, out var rest), rest);
                 return true;
             }
             catch (EtcdException failure) when (!isRepeat && failure.Kind == EtcdFailure.HistoryIsOff)

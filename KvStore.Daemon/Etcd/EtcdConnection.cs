@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Wire;
@@ -23,6 +24,9 @@ internal sealed class EtcdConnection : ClientConnection
     public ClientCertificate? Certificate { get; }
 
     public override int Pending => Volatile.Read(ref _calls);
+
+    /// <summary>The listener absorbs a burst, because etcd's clients repeat no write. It refuses a longer overload at once.</summary>
+    public OverloadPeriod Overload { get; } = new(minDurationNs: 2_000_000_000);
 
     /// <summary>Held by the one call that is repeated after an overload.</summary>
     public SemaphoreSlim RetryTurn { get; } = new(1);

@@ -18,7 +18,7 @@ internal sealed record EtcdMethod(string Name, string Path, Func<EtcdBackend, Et
 
     public bool IsStream { get; init; }
 
-    /// <summary>Whether an overload refuses it at once. The listener retries the writes of other methods, such as those of locks.</summary>
+    /// <summary>Whether a lasting overload refuses it at once. The listener keeps retrying others, such as those of locks.</summary>
     public bool MayBeShed { get; } = Name is "KV/Put" or "KV/Txn" or "KV/DeleteRange" or "Lease/LeaseGrant";
 
     public string GrpcPath => Name.Split('/')[0] switch

@@ -317,7 +317,7 @@ public sealed class Shard : IWorkItem
         }
         else if (!TryAdmit(write, out var pauseNs))
         {
-            Context.Overload.OnRefusal(NowNs);
+            Context.Overload.Note(NowNs);
             _limits.ReleaseWrite(write.EntryLength);
             Refuse(write, WriteVerdict.Overloaded);
         }

@@ -146,7 +146,7 @@ public sealed class Coordinator
     public void NoteOverload(string reason) => ThisNode.NoteRefusal(KvError.Overloaded, reason);
 
     /// <summary>Tells the status that a write was refused for its wait before it reached a shard.</summary>
-    internal void NoteShedding() => ThisNode.Overload.OnRefusal(ThisNode.NowNs);
+    internal void NoteShedding() => ThisNode.Overload.Note(ThisNode.NowNs);
 
     /// <summary>Counts and traces an answered read that was no <see cref="RoutedRequest"/>.</summary>
     internal void ObserveRead(in RequestContext context, RequestKind kind, long startedNs, bool isQuorum = false, KvError error = KvError.None)

@@ -123,7 +123,7 @@ internal sealed class NodeContext
     /// <summary>How long a write takes on these disks and links if it waits in no queue. Any thread.</summary>
     public long BaseWriteNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    public OverloadPeriod Overload { get; } = new();
+    public OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
 
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();

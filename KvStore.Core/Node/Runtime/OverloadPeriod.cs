@@ -1,16 +1,16 @@
 namespace KvStore.Core.Node.Runtime;
 
-/// <summary>Tells a sustained overload from a burst, which the clients' retries absorb. Any thread.</summary>
-internal sealed class OverloadPeriod
+/// <summary>Tells a sustained overload from a burst, which retries absorb. Any thread.</summary>
+internal sealed class OverloadPeriod(long minDurationNs)
 {
-    private const long MinDurationNs = 1_000_000_000;
     private const long MaxGapNs = 2_000_000_000;
 
     private readonly Lock _gate = new();
     private long _firstNs;
     private long _lastNs = -MaxGapNs;
 
-    public void OnRefusal(long nowNs)
+    /// <summary>A write was refused, or has waited too long.</summary>
+    public void Note(long nowNs)
     {
         lock (_gate)
         {
@@ -21,6 +21,6 @@ internal sealed class OverloadPeriod
 
     public bool IsSustained(long nowNs)
     {
-        lock (_gate) return nowNs - _lastNs < MaxGapNs && _lastNs - _firstNs >= MinDurationNs;
+        lock (_gate) return nowNs - _lastNs < MaxGapNs && _lastNs - _firstNs >= minDurationNs;
     }
 }

@@ -54,9 +54,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the listener needs the outcome of a request even if the client has left, or is late.</summary>
     public bool MustFinish { get; set; }
 
-    /// <summary>
-    /// Whether the primary has refused the call's write for overload. An exception would cost more CPU time than the write.
-    /// </summary>
+    /// <summary>Whether the call ends with "too many requests", although its method has thrown nothing.</summary>
     public bool IsShed { get; set; }
 
     /// <inheritdoc cref="EtcdMethod.MayBeShed"/>

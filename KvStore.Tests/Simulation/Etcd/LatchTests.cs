@@ -1,6 +1,8 @@
+using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 
@@ -35,6 +37,28 @@ internal sealed class LatchTests
         var put = scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = new PutRequest(EtcdScene.Put("a0", "new")) { PrevKv = true } }));
         scene.MustBeClean();
         put.Response.ShouldBeOfType<PutResponse>().PrevKv.ShouldBeNull();
+    }
+
+    [Test]
+    public void Excess_transactions_on_one_key_are_refused_and_none_times_out()
+    {
+        using var etcd = new EtcdCluster();
+        var cluster = etcd.Cluster;
+        cluster.Network.Delay = (_, _, _) => 2_000_000;
+        var replies = new List<(string Key, SimReply Reply)>();
+        for (var i = 0; i < 5_000; i++)
+        {
+            var key = i % 100 == 0 ? "other" : "hot";
+            var call = new EtcdCall { Put = new PutRequest(EtcdScene.Put(key, "v")) { PrevKv = true } };
+            replies.Add((key, cluster.Send(1, FrameType.EtcdWrite, call.ToByteArray())));
+            cluster.World.RunFor(1_500_000);
+        }
+
+        etcd.RunFor(5);
+
+        var failed = replies.Where(each => each.Reply.Type != FrameType.EtcdWriteReply).ToList();
+        failed.Select(each => (each.Key, each.Reply.Error!.Code)).Distinct().ShouldBe([("hot", KvError.Overloaded)]);
+        (replies.Count - failed.Count).ShouldBeGreaterThan(1_300);
     }
 
     [Test]

@@ -16,6 +16,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>A disk that is only busy syncs faster than this.</summary>
     public const long SlowSyncNs = 500_000_000;
 
+    /// <summary>Under overload, full batches share a saturated disk with flush and compaction.</summary>
+    private const long SlowSyncUnderOverloadNs = 4 * SlowSyncNs;
+
     /// <summary>One sync that ended a longer stall says little about the next one.</summary>
     private const long MaxSyncNs = 30_000_000_000;
 
@@ -40,8 +43,11 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
 
     public void Examine(long nowNs)
     {
-        ExamineLog(nowNs);
-        if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastSliceNs))) _starvedUntilNs = nowNs + RememberedNs;
+        var isPeerOverloaded = peers.Values.Any(peer => peer is { Alive: true, Report.IsOverloaded: true });
+        ExamineLog(isPeerOverloaded || context.Overload.IsSustained(nowNs), nowNs);
+
+        // If only this node is overloaded, its host may be the cause.
+        if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastSliceNs)) && !isPeerOverloaded) _starvedUntilNs = nowNs + RememberedNs;
         var condition = NodeCondition.None;
         if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
         if (nowNs < _slowDiskUntilNs) condition |= NodeCondition.SlowDisk;
@@ -66,26 +72,25 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
             context.Log.Warn("slow disk: fdatasync takes over four times as long as on the peers, so this node transfers its leadership");
     }
 
-    private void ExamineLog(long nowNs)
+    private void ExamineLog(bool isOverloaded, long nowNs)
     {
+        var slowNs = isOverloaded ? SlowSyncUnderOverloadNs : SlowSyncNs;
         var durable = log.Durable;
         var waitNs = log.DiskWaitNs(nowNs);
-        if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
-        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
-        if (durable != _lastSeen.Durable) CompareDisks(nowNs);
+        if (waitNs > slowNs) _slowDiskUntilNs = nowNs + RememberedNs;
+        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > slowNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
+        if (durable != _lastSeen.Durable) CompareDisks(isOverloaded, nowNs);
         _lastSeen = (durable, waitNs);
     }
 
-    private void CompareDisks(long nowNs)
+    private void CompareDisks(bool isOverloaded, long nowNs)
     {
         if (context.SyncTimes.Read(nowNs) is not (> 0 and var syncNs)) return;
-        var isOverloaded = context.Overload.IsSustained(nowNs);
         _peerTimesNs.Clear();
         foreach (var peer in peers.Values)
         {
             if (peer is not { Alive: true, SyncNs: > 0 }) continue;
             _peerTimesNs.Add(SlowerDiskDetector.LimitBeside(peer.SyncNs, peer.RoundTrips.Read(nowNs)));
-            isOverloaded |= peer.Report is { IsOverloaded: true };
         }
 
         _slowerDisk.Add(syncNs, CollectionsMarshal.AsSpan(_peerTimesNs), isOverloaded, nowNs);

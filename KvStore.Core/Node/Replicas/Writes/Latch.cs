@@ -29,6 +29,8 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
 
     public Term Term { get; set; }
 
+    public long QueuedNs { get; set; }
+
     /// <summary>The round of read confirmations that it has joined while it waited, or 0.</summary>
     public ulong Round { get; set; }
 

@@ -31,6 +31,9 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
 {
     private const int MaxWaiting = 4096;
 
+    /// <summary>A shorter queue may wait for one slow call, and empties soon after it.</summary>
+    private const int FewWaiting = 256;
+
     private readonly List<Latch> _queue = [];
 
     public PauseBudget Pauses { get; } = new();
@@ -40,9 +43,9 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     /// <summary>Queues a latch. <see cref="Advance"/> decides about it.</summary>
     public void Acquire(Latch latch)
     {
-        latch.Term = raft.Term;
+        (latch.Term, latch.QueuedNs) = (raft.Term, shard.NowNs);
         if (latch.IsCut) Pauses.Begin(latch, shard.NowNs);
-        if (_queue.Count < MaxWaiting) _queue.Add(latch);
+        if (_queue.Count < MaxWaiting && !WouldWaitTooLong(latch)) _queue.Add(latch);
         else Refuse(latch, WriteVerdict.Overloaded);
     }
 
@@ -92,6 +95,19 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     {
         foreach (var latch in _queue) Refuse(latch, WriteVerdict.NotPrimary);
         _queue.Clear();
+    }
+
+    /// <summary>The transactions of one key commit one by one. Cuts and revocations name no keys, and always queue.</summary>
+    private bool WouldWaitTooLong(Latch latch)
+    {
+        if (_queue.Count < FewWaiting || latch.Writes is null) return false;
+        foreach (var earlier in _queue)
+        {
+            if (shard.NowNs - earlier.QueuedNs <= shard.Backlog.MaxWaitNs) break;
+            if (earlier is { IsGranted: false, IsReleased: false, Writes: not null } && earlier.Overlaps(latch)) return true;
+        }
+
+        return false;
     }
 
     private static void Refuse(Latch latch, WriteVerdict verdict)
