@@ -88,6 +88,17 @@ internal sealed class RawConnection : IDisposable
         return await _socket.ReceiveAsync(frame) < Frame.HeaderSize ? throw new InvalidOperationException("no frame came") : (FrameType)frame[Frame.TypeAt];
     }
 
+    /// <summary>Returns the next whole frame.</summary>
+    public (FrameType Type, byte[] Body) Receive()
+    {
+        using var stream = new NetworkStream(_socket) { ReadTimeout = (int)Eventually.Deadline.TotalMilliseconds };
+        var header = new byte[Frame.HeaderSize];
+        stream.ReadExactly(header);
+        var body = new byte[BitConverter.ToInt32(header) + sizeof(int) - header.Length];
+        stream.ReadExactly(body);
+        return ((FrameType)header[Frame.TypeAt], body);
+    }
+
     /// <summary>Discards input until the node closes the connection. Returns false if it does not within <paramref name="timeout"/>.</summary>
     public async Task<bool> IsClosedWithinAsync(TimeSpan timeout)
     {
