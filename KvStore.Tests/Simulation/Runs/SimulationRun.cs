@@ -77,6 +77,10 @@ internal sealed class SimulationRun : IDisposable
 
     public static RunResult Of(Scenario scenario)
     {
+        // Without faults, each etcd call has a second. Tiny appends shrink the window for fragments to 8 KiB, so a slow
+        // link would carry less than the clients write.
+        if (scenario is { HasEtcd: true, Faults.IsEmpty: true, JitterNs: > NsPerMs, ValueBytes: > 1_000 })
+            scenario = scenario with { Options = scenario.Options with { MaxAppendBytes = SimCluster.SmallOptions.MaxAppendBytes } };
         using var run = new SimulationRun(scenario);
         return run.Run();
     }
