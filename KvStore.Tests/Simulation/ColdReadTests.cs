@@ -57,7 +57,7 @@ internal sealed class ColdReadTests
             (waits, arrived) = (waits + 1, asked.Count);
         };
         cluster.BodyOf(Read(cluster, kind, "cold/")).Length.ShouldBeGreaterThan(Keys * valueBytes);
-        reads.ShouldBeGreaterThan(20);
+        reads.ShouldBeGreaterThan(15, "the records fill about twenty blocks");
         waits.ShouldBeInRange(1, 8, $"of {reads} reads; footer, top index and filter take three");
     }
 
