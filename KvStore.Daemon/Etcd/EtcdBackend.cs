@@ -21,12 +21,6 @@ internal sealed class EtcdBackend : IDisposable
     /// <summary>About the memory of one parsed operation of a transaction, which may be fifty times its encoded size.</summary>
     private const int OperationBytes = 320;
 
-    /// <summary>A call passes the thread pool's queue several times.</summary>
-    private const long MaxPoolDelayNs = 150_000_000;
-
-    /// <summary>A connection with fewer calls in flight has not filled that queue.</summary>
-    private const int FewCalls = 32;
-
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
@@ -37,7 +31,6 @@ internal sealed class EtcdBackend : IDisposable
     private static readonly Principal s_listener = new(Identity.Listener, "the etcd listener");
 
     private readonly IClock _clock;
-    private readonly ThreadPoolDelay _poolDelay;
     private readonly PeriodicTimer _enabling = new(s_retryPause);
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isDisposed;
@@ -47,7 +40,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
         Watches = new WatchHub(request => HistoryAsync(null, request), log);
-        _poolDelay = new ThreadPoolDelay(clock);
+        Admission = new CallAdmission(host, clock);
         Leader = new LeaderProbe(() => HistoryAsync(null, new HistoryRequest(default, Revision: 0)));
         _ = EnableAtStartAsync();
     }
@@ -58,6 +51,8 @@ internal sealed class EtcdBackend : IDisposable
     public IListenerHost Host { get; }
 
     public EtcdAccess Access { get; }
+
+    public CallAdmission Admission { get; }
 
     public WatchHub Watches { get; }
 
@@ -81,16 +76,6 @@ internal sealed class EtcdBackend : IDisposable
 
     public ResponseHeader Header(long revision = 0, ulong term = 0) =>
         new() { ClusterId = IdOf(default), MemberId = IdOf(Host.Self), Revision = revision, RaftTerm = term };
-
-    /// <summary>Whether a call must be refused before it is read, because the processors are overloaded.</summary>
-    public bool Sheds(EtcdConnection connection, EtcdMethod method)
-    {
-        // etcd's clients release a lock by a deletion.
-        if (!method.MayBeShed || method.Name == "KV/DeleteRange" || connection.Pending < FewCalls) return false;
-        if (_poolDelay.Read() <= MaxPoolDelayNs || !HasLastingOverload(connection)) return false;
-        Host.NoteShedding();
-        return true;
-    }
 
     /// <summary>Makes a call on a client's behalf, and returns its small response.</summary>
     public async Task<T> CallAsync<T>(EtcdExchange exchange, EtcdCall call, MessageParser<T> parser)
@@ -125,7 +110,7 @@ internal sealed class EtcdBackend : IDisposable
                 await HoldAsync(exchange, call.CalculateSize(), timeout * 0.75);
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
             if (await TryCallAsync(exchange, checkedCall, take)) return;
-            exchange.IsShed = exchange.MayBeShed && check.MayWrite && HasLastingOverload(exchange.Connection);
+            exchange.IsShed = exchange.MayBeShed && check.MayWrite && Admission.HasLastingOverload(exchange.Connection);
             if (!exchange.IsShed) await QueueAsync(exchange, checkedCall, take);
         }
         catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
@@ -199,13 +184,6 @@ internal sealed class EtcdBackend : IDisposable
         _isDisposed = true;
         _enabling.Dispose();
         Waiters.Dispose();
-    }
-
-    /// <summary>Notes a sign of overload, and returns false while that may still be a burst.</summary>
-    private bool HasLastingOverload(EtcdConnection connection)
-    {
-        connection.Overload.Note(_clock.BootTimeNs);
-        return connection.Overload.IsSustained(_clock.BootTimeNs);
     }
 
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;

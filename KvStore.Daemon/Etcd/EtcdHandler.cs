@@ -43,13 +43,13 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
     {
         var connection = exchange.Connection;
         if (method is null) return EtcdMethods.Unimplemented(exchange.Http.Path.ToString());
-        if (node.Sheds(connection, method) || !connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
+        if (!connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
         try
         {
             node.Access.Admit(exchange, method.IsPublic);
             if (await anonymous.RefusalOfAsync(exchange.Http, connection, exchange.Login?.Principal, method.Path) is var (_, refusal))
                 return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
-            await method.Serve(node, exchange);
+            await (method.MayBeShed ? node.Admission.ServeAsync(node, exchange, method) : method.Serve(node, exchange));
             if (!exchange.IsShed) return null;
             node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, GrpcCode.ResourceExhausted);
             return EtcdException.TooManyRequests;

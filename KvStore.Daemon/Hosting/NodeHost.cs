@@ -264,6 +264,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 
+    public long BaseWriteNs => Node?.Coordinator.ThisNode.BaseWriteNs ?? 0;
+
     public void NoteShedding() => Node?.Coordinator.NoteShedding();
 
     public void NoteRefusal(string origin, string reason)

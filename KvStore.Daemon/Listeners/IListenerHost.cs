@@ -59,6 +59,9 @@ internal interface IListenerHost
     /// <inheritdoc cref="Coordinator.NoteShedding"/>
     void NoteShedding();
 
+    /// <summary>How long a write takes if it waits in no queue.</summary>
+    long BaseWriteNs { get; }
+
     /// <summary>Counts and logs a failed authentication or authorization.</summary>
     void NoteRefusal(string origin, string reason);
 

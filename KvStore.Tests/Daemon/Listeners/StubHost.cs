@@ -67,6 +67,8 @@ internal sealed class StubHost : IListenerHost
 
     public void NoteOverload(string reason) => Notes.Enqueue(reason);
 
+    public long BaseWriteNs => 0;
+
     public void NoteShedding() => Notes.Enqueue("shedding");
 
     public void NoteRefusal(string origin, string reason) => Notes.Enqueue(reason);

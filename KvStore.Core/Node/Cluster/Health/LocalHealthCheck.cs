@@ -44,7 +44,8 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     public void Examine(long nowNs)
     {
         var isPeerOverloaded = peers.Values.Any(peer => peer is { Alive: true, Report.IsOverloaded: true });
-        ExamineLog(isPeerOverloaded || context.Overload.IsSustained(nowNs), nowNs);
+        var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
+        ExamineLog(isOverloaded, nowNs);
 
         // If only this node is overloaded, its host may be the cause.
         if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastSliceNs)) && !isPeerOverloaded) _starvedUntilNs = nowNs + RememberedNs;
@@ -59,7 +60,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         LogOnset(condition & ~Condition);
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
-        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs));
+
+        // Under overload, the sync times include the device's queue. They must not justify a still longer one.
+        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs)) / (isOverloaded ? 2 : 1);
     }
 
     private void LogOnset(NodeCondition begun)

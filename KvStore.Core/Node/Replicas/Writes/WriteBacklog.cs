@@ -4,9 +4,9 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>
-/// Admission by waiting time. It counts the writes that one shard has admitted and not completed. While writes complete
-/// late, it limits this backlog to what the shard completes within the target wait, and refuses the heaviest flows
-/// first. docs/decisions/045-admission-by-waiting-time.md has the reasons. Only the shard uses this.
+/// Admission by waiting time. It counts the writes that a shard or a listener has admitted and not completed. While writes complete
+/// late, it limits this backlog to what completes within the target wait, and refuses the heaviest flows
+/// first. docs/decisions/045-admission-by-waiting-time.md has the reasons. Not thread-safe.
 /// </summary>
 internal sealed class WriteBacklog(Prng random)
 {
