@@ -28,7 +28,8 @@ usage: ./build.sh VERB [arguments]
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
   bench WHAT [arguments]
-                      WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
+                      WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate', 'moves latency'
+                      or hardware, which needs root; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                run the analyzers, and check the shell scripts and the Python and Node clients
   package [--client]  a .deb and an rpm in out, and the clients' packages in out/nuget and out/clients; with --client, only those
@@ -185,6 +186,12 @@ bench() {
     http)
       need_peers
       need wrk wrk
+      build_if_older
+      ;;
+    hardware)
+      [[ $(id -u) == 0 ]] || fail "only root can emulate disks and links: run this benchmark as root"
+      need_peers
+      need_emulation_tools
       build_if_older
       ;;
     cluster | hostile | moves) build_if_older ;;

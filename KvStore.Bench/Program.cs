@@ -3,7 +3,9 @@ using System.CommandLine.Parsing;
 using Grpc.Core;
 using KvStore.Bench.Cluster;
 using KvStore.Bench.Coordination;
+using KvStore.Bench.Emulation;
 using KvStore.Bench.Engine;
+using KvStore.Bench.Hardware;
 using KvStore.Bench.Hostile;
 using KvStore.Bench.Http;
 using KvStore.Bench.Load;
@@ -22,7 +24,15 @@ internal static class Program
 {
     private const int UsageExitCode = 2;
 
-    private static async Task<int> Main(string[] arguments)
+    private static Task<int> Main(string[] arguments)
+    {
+        if (arguments is not [Emulator.Verb, string kind, .. string[] descriptors] || !Sandbox.IsInside)
+            return RunAsync(arguments);
+        Emulator.Create(kind, Array.ConvertAll(descriptors, int.Parse)).Run();
+        return Task.FromResult(0);
+    }
+
+    private static async Task<int> RunAsync(string[] arguments)
     {
         // The hostile clients' frames are built with their command, and do not fit under the memory limit in which `engine` may run.
         RootCommand root = arguments is ["engine", ..] ? new RootCommand { EngineCommand.Create() } : AllCommands();
@@ -56,5 +66,6 @@ internal static class Program
         HttpCommand.Create(),
         HostileCommand.Create(),
         MovesCommand.Create(),
+        HardwareCommand.Create(),
     };
 }

@@ -147,6 +147,13 @@ need_slow_test_tools() {
     need_or_skip apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables
 }
 
+need_emulation_tools() {
+  need ip iproute2
+  need mkfs.ext4 e2fsprogs
+  need losetup mount
+  need unshare util-linux
+}
+
 need_peers() {
   local missing=()
   command -v etcd > /dev/null || missing+=(etcd-server)

@@ -27,18 +27,25 @@ internal static class ClusterCommand
         return WithParts(command, common, all, []);
     }
 
+    public static Option<string[]> PartsOption(string[] all, string[] byDefault)
+    {
+        var parts = new Option<string[]>("--parts")
+        {
+            Description = "what to measure",
+            AllowMultipleArgumentsPerToken = true,
+            DefaultValueFactory = _ => byDefault,
+        };
+        parts.AcceptOnlyFromAmong(all);
+        return parts;
+    }
+
     /// <summary>Makes a command run the parts that `--parts` selects, one after the other.</summary>
     /// <param name="onRequest">The parts that run only when they are named.</param>
     public static Command WithParts(Command command, CommonOptions common, IClusterPart[] byDefault, IClusterPart[] onRequest)
     {
         IClusterPart[] all = [.. byDefault, .. onRequest];
-        var parts = new Option<string[]>("--parts")
-        {
-            Description = "what to measure",
-            AllowMultipleArgumentsPerToken = true,
-            DefaultValueFactory = _ => [.. byDefault.Select(static part => part.Name)],
-        };
-        parts.AcceptOnlyFromAmong([.. all.Select(static part => part.Name)]);
+        Option<string[]> parts =
+            PartsOption([.. all.Select(static part => part.Name)], [.. byDefault.Select(static part => part.Name)]);
         command.Options.Add(parts);
         foreach (Option option in all.SelectMany(static part => part.Options).Distinct())
             command.Options.Add(option);

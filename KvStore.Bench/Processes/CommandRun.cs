@@ -13,8 +13,19 @@ internal sealed record CommandRun(int ExitCode, string Output, string Errors, Ti
         using Process process = Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start");
         Task<string> output = process.StandardOutput.ReadToEndAsync(cancellation);
         Task<string> errors = process.StandardError.ReadToEndAsync(cancellation);
-        await process.WaitForExitAsync(cancellation);
+        await using (cancellation.Register(process.Kill))
+            await process.WaitForExitAsync(CancellationToken.None);
+        cancellation.ThrowIfCancellationRequested();
         TimeSpan elapsed = Stopwatch.GetElapsedTime(started);
         return new CommandRun(process.ExitCode, await output, await errors, elapsed);
+    }
+
+    /// <summary>Runs a program with its arguments.</summary>
+    /// <exception cref="ServerStartException">It has failed.</exception>
+    public static async Task RequireAsync(string[] command, CancellationToken cancellation = default)
+    {
+        CommandRun run = await RunAsync(command[0], command[1..], cancellation);
+        if (run.ExitCode != 0)
+            throw new ServerStartException($"{string.Join(' ', command)} ended with {run.ExitCode}: {run.Errors}");
     }
 }

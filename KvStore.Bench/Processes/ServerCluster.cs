@@ -29,6 +29,9 @@ internal abstract class ServerCluster : IAsyncDisposable
 
     public string Name { get; }
 
+    /// <summary>Where the servers run instead of on loopback. It must be set before the first start.</summary>
+    public IServerHosts? Hosts { get; set; }
+
     /// <summary>One line: what an acknowledgement of a write means with these settings.</summary>
     public abstract string Settings { get; }
 
@@ -124,8 +127,22 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <summary>True once every server answers and knows its peers; throws nothing for 'not yet'.</summary>
     protected abstract Task<bool> IsReadyAsync(CancellationToken cancellation);
 
-    /// <summary>`127.0.0.1:port` of the cluster's port number <paramref name="offset"/>.</summary>
-    protected string Address(int offset) => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FirstPort + offset}");
+    protected string HostOf(int server) => Hosts?.AddressOf(server) ?? "127.0.0.1";
+
+    /// <summary>`host:port` of the cluster's port number <paramref name="offset"/> at a server.</summary>
+    protected string Address(int server, int offset) =>
+        string.Create(CultureInfo.InvariantCulture, $"{HostOf(server)}:{FirstPort + offset}");
+
+    protected abstract string NameOf(int server);
+
+    protected string DirectoryOf(int server) => Path.Combine(Hosts?.DirectoryOf(server) ?? Data.Path, NameOf(server));
+
+    /// <summary>Starts a server's command on its host.</summary>
+    protected ServerProcess Start(int server, string[] command)
+    {
+        string[] words = [.. Hosts?.CommandPrefix(server) ?? [], .. command];
+        return ServerProcess.Start(NameOf(server), words[0], words[1..], Data.Sub(NameOf(server) + ".log"));
+    }
 
     /// <exception cref="ServerStartException">A process has ended, or the wait took too long.</exception>
     protected async Task WaitUntilAsync(Func<CancellationToken, Task<bool>> isReady, CancellationToken cancellation)

@@ -17,14 +17,14 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
     public string LeaderUrl { get; private set; } = "";
 
     /// <summary>Addresses of gRPC and of the JSON gateway of the three members, `host:port`.</summary>
-    public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(2 * member))];
+    public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(member, 2 * member))];
 
     public IReadOnlyList<string> ClientUrls => [.. Enumerable.Range(0, Servers).Select(ClientUrl)];
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) => new EtcdTarget(ClientUrls, design, _certificate);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
-        ("etcdctl", ["--endpoints", Address(0), "get", key, "--print-value-only"]);
+        ("etcdctl", ["--endpoints", Address(0, 0), "get", key, "--print-value-only"]);
 
     protected override ServerProcess Launch(int server)
     {
@@ -32,7 +32,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
         string everyone = string.Join(',', Enumerable.Range(0, Servers).Select(member => $"{NameOf(member)}={PeerUrl(member)}"));
         List<string> arguments =
         [
-            "--name", name, "--data-dir", Data.Sub(name), "--logger", "zap", "--log-level", "error",
+            "--name", name, "--data-dir", DirectoryOf(server), "--logger", "zap", "--log-level", "error",
             "--listen-client-urls", ClientUrl(server), "--advertise-client-urls", ClientUrl(server),
             "--listen-peer-urls", PeerUrl(server), "--initial-advertise-peer-urls", PeerUrl(server),
             "--initial-cluster", everyone, "--initial-cluster-state", "new", "--quota-backend-bytes", $"{8L << 30}",
@@ -42,7 +42,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
             _certificate ??= ServerCertificate.CreateIn(Data);
             arguments.AddRange(["--cert-file", _certificate.Path, "--key-file", _certificate.KeyPath, "--peer-auto-tls"]);
         }
-        return ServerProcess.Start(name, "etcd", arguments, Data.Sub(name + ".log"));
+        return Start(server, ["etcd", .. arguments]);
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
@@ -52,11 +52,11 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
         return leader is not null;
     }
 
-    private static string NameOf(int member) => $"e{member + 1}";
+    protected override string NameOf(int server) => $"e{server + 1}";
 
-    private string ClientUrl(int member) => Url(2 * member);
+    private string ClientUrl(int member) => Url(member, 2 * member);
 
-    private string PeerUrl(int member) => Url((2 * member) + 1);
+    private string PeerUrl(int member) => Url(member, (2 * member) + 1);
 
-    private string Url(int port) => (isSecured ? "https://" : "http://") + Address(port);
+    private string Url(int member, int port) => (isSecured ? "https://" : "http://") + Address(member, port);
 }

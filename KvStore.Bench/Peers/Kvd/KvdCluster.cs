@@ -115,6 +115,16 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>
         X509Certificate2.CreateFromPem((await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(0), "cluster", "ca"], cancellation)).Output);
 
+    /// <summary>Waits until each partition has its preferred primary. In a new cluster, one node may lead most.</summary>
+    public async Task WaitForBalanceAsync(CancellationToken cancellation)
+    {
+        await using KvClient client = await ConnectAsync(cancellation);
+        await WaitUntilAsync(async stop => IsBalanced(await client.Admin.TopologyAsync(cancellation: stop)), cancellation);
+
+        static bool IsBalanced(TopologyReply topology) =>
+            topology.Leaders.Index().All(leader => leader.Item == topology.ReplicasOf(leader.Index)[0]);
+    }
+
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
     {
@@ -138,18 +148,18 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public async Task ForgetNewcomerAsync()
     {
         await KillAsync(FourthNode);
-        Directory.Delete(Data.Sub(NameOf(FourthNode)), recursive: true);
+        Directory.Delete(DirectoryOf(FourthNode), recursive: true);
     }
 
     /// <summary>Bytes of the fourth node's tables.</summary>
     public long NewcomerBytes()
     {
-        var store = new DirectoryInfo(Path.Combine(Data.Sub(NameOf(FourthNode)), "store"));
+        var store = new DirectoryInfo(Path.Combine(DirectoryOf(FourthNode), "store"));
         return store.Exists ? store.EnumerateFiles("*.sst*").Sum(static file => file.Exists ? file.Length : 0) : 0;
     }
 
     /// <summary>Bytes of the files in a folder of the data directory, on the node where that is most.</summary>
-    public long LargestBytesOf(string folder) => Enumerable.Range(0, size).Max(server => new DirectoryInfo(Path.Combine(Data.Sub(NameOf(server)), folder))
+    public long LargestBytesOf(string folder) => Enumerable.Range(0, size).Max(server => new DirectoryInfo(Path.Combine(DirectoryOf(server), folder))
         .EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0));
 
     protected override ServerProcess Launch(int server)
@@ -158,10 +168,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         string[] command =
         [
             .. CommandPrefix(server), binary.ServerPath,
-            "run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node,
+            "run", "--data-dir", DirectoryOf(server), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node,
             .. HasEtcdListener ? ["--etcd", EtcdAddress(server)] : Array.Empty<string>(),
         ];
-        return ServerProcess.Start(node, command[0], HasApi ? [.. command[1..], "--api", ApiAddress(server)] : command[1..], Data.Sub(node + ".log"));
+        return Start(server, HasApi ? [.. command, "--api", ApiAddress(server)] : command);
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
@@ -262,15 +272,15 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             && document.RootElement.GetProperty("without_primary").GetInt32() == 0;
     }
 
-    private static string NameOf(int server) => $"n{server + 1}";
+    protected override string NameOf(int server) => $"n{server + 1}";
 
-    private string LocalSocket(int server) => Path.Combine(Data.Sub(NameOf(server)), "kvd.sock");
+    private string LocalSocket(int server) => Path.Combine(DirectoryOf(server), "kvd.sock");
 
-    private string Endpoint(int server) => Address(2 * server);
+    private string Endpoint(int server) => Address(server, 2 * server);
 
-    private string HttpAddress(int server) => Address((2 * server) + 1);
+    private string HttpAddress(int server) => Address(server, (2 * server) + 1);
 
-    private string EtcdAddress(int server) => Address((2 * size) + server);
+    private string EtcdAddress(int server) => Address(server, (2 * size) + server);
 
     /// <summary>Four nodes leave only two of the cluster's ports, so the API has one port, and a loopback address for each node.</summary>
     private string ApiAddress(int server) => FormattableString.Invariant($"127.0.0.{server + 1}:{FirstPort + (2 * (FourthNode + 1))}");

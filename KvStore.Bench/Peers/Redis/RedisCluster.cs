@@ -16,22 +16,21 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
 
     public override LoadOperation FillOperation => LoadOperation.FastPut;
 
-    public string Primary => Address(0);
+    public string Primary => Address(0, 0);
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        new RedisTarget(new IPEndPoint(IPAddress.Loopback, FirstPort), design, _certificate);
+        new RedisTarget(IPEndPoint.Parse(Primary), design, _certificate);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) => ("redis-cli", [.. ToolArguments(), "get", key]);
 
     protected override ServerProcess Launch(int server)
     {
-        string name = $"r{server + 1}";
-        string directory = Data.Sub(name);
+        string directory = DirectoryOf(server);
         Directory.CreateDirectory(directory);
         // Without a delay the replicas' first synchronisation starts at once instead of after 5 s.
         List<string> arguments =
         [
-            "--port", isSecured ? "0" : Port(server), "--bind", "127.0.0.1", "--dir", directory, "--daemonize", "no",
+            "--port", isSecured ? "0" : Port(server), "--bind", HostOf(server), "--dir", directory, "--daemonize", "no",
             "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--repl-diskless-sync-delay", "0",
         ];
         if (isSecured)
@@ -41,9 +40,13 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
             arguments.AddRange(["--tls-cert-file", _certificate.Path, "--tls-key-file", _certificate.KeyPath, "--tls-ca-cert-file", _certificate.Path]);
         }
         if (server > 0)
-            arguments.AddRange(["--replicaof", $"127.0.0.1 {Port(0)}"]);
-        return ServerProcess.Start(name, "redis-server", arguments, Data.Sub(name + ".log"));
+            arguments.AddRange(["--replicaof", $"{HostOf(0)} {Port(0)}"]);
+        if (Hosts is not null)
+            arguments.AddRange(["--protected-mode", "no"]);
+        return Start(server, ["redis-server", .. arguments]);
     }
+
+    protected override string NameOf(int server) => $"r{server + 1}";
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
@@ -51,7 +54,9 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
         return info.Output.Split("state=online").Length == Servers;
     }
 
-    private string[] ToolArguments() => _certificate is null ? ["-p", Port(0)] : ["-p", Port(0), "--tls", "--cacert", _certificate.Path];
+    private string[] ToolArguments() => _certificate is null
+        ? ["-h", HostOf(0), "-p", Port(0)]
+        : ["-h", HostOf(0), "-p", Port(0), "--tls", "--cacert", _certificate.Path];
 
     private string Port(int server) => (FirstPort + server).ToString(CultureInfo.InvariantCulture);
 }

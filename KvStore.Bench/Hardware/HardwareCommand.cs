@@ -1,0 +1,121 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Net.Sockets;
+using Grpc.Core;
+using KvStore.Bench.Cluster;
+using KvStore.Bench.Emulation;
+using KvStore.Bench.Load;
+using KvStore.Bench.Processes;
+using KvStore.Bench.Reports;
+using KvStore.Protocol.Client;
+
+namespace KvStore.Bench.Hardware;
+
+/// <summary>`hardware`: the stores on emulated disks and links, in alternating rounds.</summary>
+internal sealed class HardwareCommand
+{
+    private static readonly string[] Overload = ["overload"];
+    private static readonly string[] OfSmallStore = ["latency", "round-trips", "bad-disk"];
+    private static readonly string[] OfLargeStore = ["bulk", "snapshot", "cold", "sustained"];
+    private static readonly string[] AllParts = [.. OfSmallStore, .. OfLargeStore, .. Overload];
+
+    private readonly CommonOptions _common = new();
+    private readonly Option<string[]> _parts = ClusterCommand.PartsOption(AllParts, AllParts);
+    private readonly Option<int?> _rounds = CommonOptions.Count("--rounds", "alternated rounds (3; with --quick, 1)");
+
+    private readonly Option<int?> _peerRounds =
+        CommonOptions.Count("--peer-rounds", "fewer rounds for etcd and Redis in bulk, snapshot, sustained and overload");
+
+    private readonly Option<bool> _keep =
+        new("--keep") { Description = "keep the rows of the --json file that this run does not measure" };
+
+    private int _exitCode;
+
+    public static Command Create()
+    {
+        var own = new HardwareCommand();
+        var command = new Command("hardware", "measure the stores on emulated disks and links; needs root")
+        {
+            own._parts, own._rounds, own._peerRounds, own._keep,
+        };
+        own._common.AddTo(command, ["kvd", "etcd", "redis"]);
+        command.SetAction((arguments, cancellation) => Sandbox.IsInside
+            ? own.RunAsync(arguments, Sandbox.WatchFirstProcess(cancellation))
+            : Sandbox.RunAsync(cancellation));
+        return command;
+    }
+
+    private async Task<int> RunAsync(ParseResult arguments, CancellationToken cancellation)
+    {
+        var report = new RoundsReport(arguments.GetValue(_common.Json), arguments.GetValue(_keep));
+        EmulatedNetwork network = await EmulatedNetwork.CreateAsync();
+        var run = new HardwareRun(network, _common.Catalog(arguments), arguments.GetValue(_common.DataParent)!, report)
+        {
+            IsQuick = arguments.GetValue(_common.Quick),
+            Cancellation = cancellation,
+        };
+        await StepAsync("calibration", () => Calibration.RunAsync(run));
+        if (_exitCode != 0)
+            return _exitCode;
+        for (int round = 1; round <= (arguments.GetValue(_rounds) ?? (run.IsQuick ? 1 : 3)); round++)
+            await RunRoundAsync(run, arguments, round);
+        Console.WriteLine(GoalTable.Format(report.Medians));
+        return _exitCode;
+    }
+
+    private async Task RunRoundAsync(HardwareRun run, ParseResult arguments, int round)
+    {
+        IEnumerable<string> stores = arguments.GetValue(_common.Stores)!;
+        await TakeTurnsAsync(OfSmallStore, (store, parts) => run.WithClusterAsync(store, async bed =>
+        {
+            await bed.WaitForBalanceAsync();
+            if (parts.Contains("latency"))
+                await LatencyPart.RunAsync(bed);
+            if (parts.Contains("round-trips"))
+                await RoundTripsPart.RunAsync(bed);
+
+            // It comes last, because it moves primaries.
+            if (parts.Contains("bad-disk"))
+                await BadDiskPart.RunAsync(bed);
+        }));
+        await TakeTurnsAsync(OfLargeStore, (store, parts) => BackgroundParts.RunAsync(run, store, parts));
+        await TakeTurnsAsync(Overload, (store, _) => OverloadPart.RunAsync(run, store));
+
+        async Task TakeTurnsAsync(string[] group, Func<string, string[], Task> measure)
+        {
+            foreach (string store in round % 2 == 1 ? stores : stores.Reverse())
+            {
+                run.Cancellation.ThrowIfCancellationRequested();
+                string[] parts = [.. group.Intersect(arguments.GetValue(_parts)!).Where(part => Has(store, part))];
+                if (parts.Length > 0)
+                    await StepAsync($"round {round}, {store}: {string.Join(", ", parts)}", () => measure(store, parts));
+            }
+        }
+
+        // Redis has neither deadlines nor refusals. It reads nothing from disk, and etcd maps its whole file.
+        bool Has(string store, string part) => (store, part) switch
+        {
+            ("redis", "round-trips" or "overload") or (not "kvd", "cold") => false,
+            ("etcd" or "redis", _) when !OfSmallStore.Contains(part) => round <= (arguments.GetValue(_peerRounds) ?? round),
+            _ => true,
+        };
+    }
+
+    /// <summary>A store that fails does not cost the results of the others.</summary>
+    private async Task StepAsync(string name, Func<Task> step)
+    {
+        Console.WriteLine(name);
+        var clock = Stopwatch.StartNew();
+        try
+        {
+            await step();
+            Console.WriteLine($"{name} took {clock.Elapsed.TotalSeconds:0} s");
+        }
+        catch (Exception error) when (error is ServerStartException or LoadFailedException or KvException
+            or RpcException or IOException or SocketException or UnauthorizedAccessException)
+        {
+            await Console.Error.WriteLineAsync($"{name} failed: {error.Message}");
+            _exitCode = 1;
+        }
+    }
+}
