@@ -13,15 +13,26 @@ namespace KvStore.Bench.Hardware;
 /// <summary>The clients of an overload through etcd's API, at the leader.</summary>
 internal sealed class EtcdOverloadClients(string leader) : IOverloadClients
 {
+    /// <summary>About a deadline's worth of puts. More would only burden this process's garbage collector.</summary>
+    private const int MaxInFlight = 4096;
+
+    /// <summary>Only the server enforces it, because a call that the client cancels costs several exceptions.</summary>
+    private static readonly Metadata ServerDeadline = new() { { "grpc-timeout", $"{OpenLoop.UsualDeadlineMs}m" } };
+
     private readonly GrpcChannel _holder = EtcdTarget.OpenChannel(leader, pinned: null);
     private readonly GrpcChannel[] _runaway = [.. Enumerable.Range(0, 4).Select(_ => OpenAsSecondHost(leader))];
     private readonly List<Task> _renewals = [];
+    private int _inFlight;
 
     public int LostLocks => _renewals.Count(static renewing => renewing.IsCompleted);
 
     public async Task StartAsync(CancellationToken cancellation)
     {
         var options = new CallOptions(cancellationToken: cancellation);
+
+        // The load begins with open connections.
+        foreach (GrpcChannel channel in _runaway)
+            await new KV.KVClient(channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("first") }, options);
         for (int number = 0; number < IOverloadClients.Locks; number++)
         {
             var grant = new LeaseGrantRequest { TTL = IOverloadClients.LockTtlSeconds };
@@ -34,16 +45,19 @@ internal sealed class EtcdOverloadClients(string leader) : IOverloadClients
 
     public async ValueTask<Answer> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
     {
+        if (Volatile.Read(ref _inFlight) >= MaxInFlight)
+            return Answer.TimedOut;
         var put = new PutRequest { Key = UnsafeByteOperations.UnsafeWrap(key), Value = UnsafeByteOperations.UnsafeWrap(value) };
         var keys = new KV.KVClient(_runaway[Random.Shared.Next(_runaway.Length)]);
-        Task call = keys.PutAsync(put, deadline: DateTime.UtcNow.AddMilliseconds(OpenLoop.UsualDeadlineMs)).ResponseAsync;
+        Interlocked.Increment(ref _inFlight);
+        Task call = keys.PutAsync(put, ServerDeadline).ResponseAsync;
         await call.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return call.Exception?.InnerException switch
+        Interlocked.Decrement(ref _inFlight);
+        return (call.Exception?.InnerException as RpcException)?.Status switch
         {
             null when call.IsCompletedSuccessfully => Answer.Succeeded,
-            RpcException { StatusCode: StatusCode.ResourceExhausted } => Answer.Refused,
-            RpcException { StatusCode: StatusCode.DeadlineExceeded } => Answer.TimedOut,
-            RpcException error when error.Status.Detail.Contains("timed out", StringComparison.Ordinal) => Answer.TimedOut,
+            { StatusCode: StatusCode.ResourceExhausted } or { Detail: "etcdserver: too many requests" } => Answer.Refused,
+            { StatusCode: StatusCode.DeadlineExceeded } or { Detail: "etcdserver: request timed out" } => Answer.TimedOut,
             _ => Answer.Failed,
         };
     }
