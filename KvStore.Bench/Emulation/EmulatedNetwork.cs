@@ -43,7 +43,8 @@ internal sealed class EmulatedNetwork
 
     public static async Task<EmulatedNetwork> CreateAsync()
     {
-        var network = new EmulatedNetwork(await Task.WhenAll(Enumerable.Range(0, ClientHost + 1).Select(AddHostAsync)));
+        (int Namespace, int Tun) clients = AddTun();
+        var network = new EmulatedNetwork([.. ServerAddresses.Select(_ => AddServerHost(clients.Namespace)), clients]);
         for (int host = 0; host <= ClientHost; host++)
         {
             await network.ConfigureAsync(host, "link set lo up");
@@ -82,11 +83,23 @@ internal sealed class EmulatedNetwork
         Process.State.NearServer = nearServer;
     }
 
-    /// <summary>The thread that creates a namespace stays in it, so it must not be one of the pool.</summary>
-    private static Task<(int Namespace, int Tun)> AddHostAsync(int host) => OwnThread.RunAsync(() =>
+    private static (int Namespace, int Tun) AddServerHost(int clientNamespace)
     {
-        if (host != ClientHost)
-            Libc.Check(Libc.Unshare(NewNetwork), "create a network namespace");
+        Libc.Check(Libc.Unshare(NewNetwork), "create a network namespace");
+        try
+        {
+            return AddTun();
+        }
+        finally
+        {
+            // A new thread inherits the namespace of its creator, and any thread may create one for the pool.
+            Libc.Check(Libc.EnterNamespace(clientNamespace, NewNetwork), "leave a network namespace");
+        }
+    }
+
+    /// <summary>Adds a TUN device to this thread's namespace.</summary>
+    private static (int Namespace, int Tun) AddTun()
+    {
         int tun = Libc.Open(TunDevice, Libc.ReadWrite | Libc.NonBlocking);
 
         // An `ifreq` has 16 bytes of name, and then the flags.
@@ -96,7 +109,7 @@ internal sealed class EmulatedNetwork
         Libc.Check(Libc.Control(tun, SetInterface, request), "create a TUN device");
         Libc.Check(Libc.Control(tun, SetOffload, ChecksumsAndSegmentation), "configure a TUN device");
         return (Libc.Open("/proc/thread-self/ns/net", Libc.CloseOnExec), tun);
-    });
+    }
 
     private Task ConfigureAsync(int host, string words) =>
         CommandRun.RequireAsync([.. CommandPrefix(host), "ip", .. words.Split(' ')]);
