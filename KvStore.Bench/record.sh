@@ -1,11 +1,14 @@
 #!/bin/bash
-# Runs the benchmarks of docs/explanation/performance.md, and replaces the files in Results. It needs a quiet machine.
-# Usage: record.sh [COMMAND...], where COMMAND replaces `./build.sh bench`.
+# Runs the benchmarks of the manual, and replaces the files in Results. It needs root and a quiet machine.
+# Usage: record.sh [NAME.jsonl] [COMMAND...], where NAME.jsonl selects one benchmark, and COMMAND replaces `./build.sh bench`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+only=
+if [[ ${1:-} == *.jsonl ]]; then only=$1; shift; fi
 [[ $# != 0 ]] || set -- ./build.sh bench
-results=$(mktemp -d)
-trap 'rm -r "$results"' EXIT
+# The rows of a failed or interrupted benchmark stay here.
+results=out/results
+mkdir -p "$results"
 
 # Debian 12 has etcd 3.4, whose listings are much slower. So this unpacks the packages of Debian 13 into out/etcd, and installs nothing.
 unpack_etcd() (
@@ -28,24 +31,28 @@ if [[ $(version etcd --version 2> /dev/null) != 3.5.* ]]; then
   PATH=$PWD/out/etcd/usr/bin:$PATH
 fi
 
-mapfile -t runs < <(sed -nE 's|^\./build\.sh bench (.*) # ([a-z]+\.jsonl)$|\2 \1|p' docs/explanation/performance.md)
+pages=(docs/explanation/performance.md docs/reference/benchmarks.md)
+mapfile -t runs < <(sed -nE 's|^\./build\.sh bench (.*) # ([a-z]+\.jsonl)$|\2 \1|p' "${pages[@]}" | grep "^$only")
+[[ ${#runs[@]} != 0 ]] || { echo "record.sh: no benchmark writes $only" >&2; exit 2; }
 failed=()
 for run in "${runs[@]}"; do
   read -ra words <<< "$run"
   echo "== $run"
   file=$results/${words[0]}
-  # `http` ends with 1 if it misses a goal. It writes its file only after a complete run.
-  if "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]; then continue; fi
   rm -f "$file"
-  failed+=("${words[0]}")
+  # `http` ends with 1 if it misses a goal. It writes its file only after a complete run.
+  if "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]; then
+    cp "$file" KvStore.Bench/Results
+  else
+    failed+=("${words[0]}")
+  fi
 done
 
 processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
 machine=machine
 if grep -qw hypervisor /proc/cpuinfo; then machine="virtual machine"; fi
 echo "Measured beside etcd $(version etcd --version) and Redis $(version redis-server --version)," \
-  "on one $machine with $(nproc) cores ($processor)." > "$results/machine.txt"
-cp "$results"/* KvStore.Bench/Results
+  "on one $machine with $(nproc) cores ($processor)." > KvStore.Bench/Results/machine.txt
 if [[ ${#failed[@]} != 0 ]]; then
   echo "record.sh: these files keep their old results, because their benchmarks have failed: ${failed[*]}" >&2
   exit 1

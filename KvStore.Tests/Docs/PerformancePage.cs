@@ -21,12 +21,19 @@ internal static class PerformancePage
     public static string Block(string name) => name switch
     {
         "machine" => $"\n{BenchResults.Machine}\n",
-        "headline" => Block("machine") + Table(
-            ["with three nodes and 64 clients", "kvd"],
+        "headline" => Block("machine") + HardwareTables.Headline + Table(
+            ["three nodes on loopback and a fast disk, with 64 clients", "kvd"],
             FailoverRow("median"),
             ["throughput of strong puts, relative to etcd", Ratio("strong put / etcd put")],
             ["throughput of fast puts, relative to Redis that syncs every write", Ratio("fast put / Redis SET")],
             ["throughput of gets, relative to Redis", Ratio("local get / Redis GET")]),
+        "latency" => HardwareTables.Latency,
+        "fast" => HardwareTables.FastWrites,
+        "overload" => HardwareTables.Overload,
+        "disks" => HardwareTables.BadDisks,
+        "background" => HardwareTables.Background,
+        "trips" => HardwareTables.RoundTrips,
+        "calibration" => HardwareTables.Calibration,
         "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
         "ratios" => Table(
             ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],
@@ -81,7 +88,7 @@ internal static class PerformancePage
         return $"{rounded.ToString(format, culture)} {unit}".TrimEnd();
     }
 
-    private static string Table(string[] head, params string[][] rows) => new Markdown().Table(head, rows).ToString();
+    public static string Table(string[] head, params string[][] rows) => new Markdown().Table(head, rows).ToString();
 
     private static string[] FailoverRow(string which) =>
         [$"{which} failover", Cell(Basics.Figure($"{Failover}, {which}"), "s")];

@@ -10,6 +10,7 @@ public sealed partial class PerformancePageTests
 {
     [TestCase("README.md")]
     [TestCase("docs/explanation/performance.md")]
+    [TestCase("docs/reference/benchmarks.md")]
     public void The_figures_are_those_of_the_committed_results(string page)
     {
         var path = Path.Combine(SourceFiles.Root, page);

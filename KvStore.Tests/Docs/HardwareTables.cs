@@ -1,0 +1,126 @@
+using static KvStore.Tests.Docs.PerformancePage;
+
+namespace KvStore.Tests.Docs;
+
+/// <summary>The tables of `bench hardware`. Each row names the stores that take part, so a missing result fails.</summary>
+internal static class HardwareTables
+{
+    private const string Sustained = "beside 1,500 puts of 4 KiB a second";
+
+    private static readonly BenchResults Results = BenchResults.Of("hardware");
+    private static readonly string[] All = ["kvd", "etcd", "redis"];
+    private static readonly string[] WithEtcd = ["kvd", "etcd"];
+    private static readonly string[] WithRedis = ["kvd", "redis"];
+    private static readonly string[] Profiles = ["ssd", "cloud", "sites"];
+    private static readonly string[] Faults = ["takes 20 ms", "takes 100 ms", "stalls"];
+    private static readonly string[] Calls = ["put", "txn", "grant", "linearizable get", "serializable get"];
+
+    public static string Headline => Table(
+        ["three nodes on emulated cloud disks and links", "kvd", "etcd", "Redis"],
+        Row("median strong put, at 2,000 a second", All, "strong put, cloud, 2000/s: median", "ms"),
+        Row("median fast put, at 2,000 a second", WithRedis, "fast put, cloud, 2000/s: median", "ms"),
+        Row("p99 of puts while a disk stalls: a follower's (the leader's)", All, store => BadDisk(store, "strong put", "stalls")),
+        Row("p99 of puts beside a snapshot", All, "put, beside a snapshot: p99", "ms"),
+        Row("share of the capacity that is left under five times the load", WithEtcd, "overload at 5 x: goodput over", ""));
+
+    public static string Latency => Table(
+        ["median (p99), in ms", "kvd", "etcd", "Redis"],
+        [.. LatencyRows(200), .. LatencyRows(2000)]);
+
+    public static string FastWrites => Table(
+        ["median, at 200/s", "kvd, strong", "kvd, fast", "etcd", "Redis, strong", "Redis, fast"],
+        [.. Profiles.Select(FastWritesRow)]);
+
+    public static string Overload => Table(
+        ["at 2 × (5 ×) the capacity", "kvd", "etcd"],
+        ["capacity, puts a second", .. WithEtcd.Select(store => Of(store, "overload: capacity of the whole load"))],
+        OverloadRow("goodput over capacity"),
+        OverloadRow("timeouts"),
+        OverloadRow("other failures"),
+        OverloadRow("time until normal", ", s"),
+        OverloadRow("light client's successes", ", %"),
+        OverloadRow("locks lost", ", of eight"),
+        OverloadRow("peak memory", ", MB"));
+
+    public static string BadDisks => Table(
+        ["p99", "kvd", "etcd", "Redis"],
+        [.. BadDiskRows("strong put", All), .. BadDiskRows("quorum get", WithEtcd)]);
+
+    public static string Background => Table(
+        ["median (p99), in ms", "kvd", "etcd", "Redis"],
+        LatencyRow("put, idle", All),
+        LatencyRow("put, after a bulk load", All),
+        LatencyRow("put, beside a snapshot", All),
+        LatencyRow($"put, {Sustained}", All),
+        LatencyRow("cached listing, alone", ["kvd"]),
+        LatencyRow("cached listing, beside three cold scans", ["kvd"]));
+
+    public static string RoundTrips => Table(
+        ["round trips at the leader (at a follower)", "kvd", "etcd"],
+        [.. Calls.Select(call => (string[])[call, .. WithEtcd.Select(store => Trips(store, call))])]);
+
+    public static string Calibration => Table(
+        ["calibration", "profile", "measured"],
+        [.. Results.Names.Where(name => name.StartsWith("calibration: ", StringComparison.Ordinal)).Select(CalibrationRow)]);
+
+    private static string[] CalibrationRow(string name) =>
+        [name["calibration: ".Length..], Exact(Results.Figure(name, "limit")), Exact(Results.Figure(name))];
+
+    private static string Exact(double figure) => FormattableString.Invariant($"{Math.Round(figure, figure < 100 ? 1 : 0)}");
+
+    private static double Figure(string store, string name) =>
+        Results.Figure($"{store}: {name}", store == "kvd" ? "ours" : "peer");
+
+    private static string Of(string store, string name, string unit = "") => Cell(Figure(store, name), unit);
+
+    private static string[] Row(string label, string[] stores, Func<string, string> cellOf) =>
+        [label, .. All.Select(store => stores.Contains(store) ? cellOf(store) : "")];
+
+    private static string[] Row(string label, string[] stores, string name, string unit) =>
+        Row(label, stores, store => Of(store, name, unit));
+
+    private static string[] LatencyRow(string name, string[] stores) =>
+        Row(name, stores, store => $"{Of(store, $"{name}: median")} ({Of(store, $"{name}: p99")})");
+
+    private static string[][] LatencyRows(int rate) =>
+    [
+        LatencyRow($"strong put, cloud, {rate}/s", All),
+        LatencyRow($"fast put, cloud, {rate}/s", WithRedis),
+        LatencyRow($"quorum get, cloud, {rate}/s", WithEtcd),
+    ];
+
+    private static string[] FastWritesRow(string profile)
+    {
+        return [profile, Put("kvd"), Put("kvd", "fast"), Put("etcd"), Put("redis"), Put("redis", "fast")];
+
+        string Put(string store, string mode = "strong") => Of(store, $"{mode} put, {profile}, 200/s: median", "ms");
+    }
+
+    /// <summary>Small counts are whole numbers, and 99.6 % must not become 100.</summary>
+    private static string[] OverloadRow(string what, string unit = "")
+    {
+        return [what + unit, .. WithEtcd.Select(store => $"{At(store, 2)} ({At(store, 5)})")];
+
+        string At(string store, int factor)
+        {
+            var figure = Figure(store, $"overload at {factor} x: {what}");
+            return unit == ", %" || (figure < 10 && double.IsInteger(figure)) ? Exact(figure) : Cell(figure);
+        }
+    }
+
+    private static string[][] BadDiskRows(string request, string[] stores) =>
+    [
+        Row($"{request}, healthy", stores, $"{request}, healthy disks: p99", "ms"),
+        .. Faults.Select(fault => Row($"… a disk {fault}", stores, store => BadDisk(store, request, fault))),
+    ];
+
+    private static string BadDisk(string store, string request, string fault)
+    {
+        return store == "kvd" ? $"{P99("one")} ms" : $"{P99("a follower's")} ({P99("the leader's")}) ms";
+
+        string P99(string whose) => Of(store, $"{request}, {whose} disk {fault}: p99");
+    }
+
+    private static string Trips(string store, string call) =>
+        $"{Of(store, $"{call} at the leader")} ({Of(store, $"{call} at the follower")})";
+}
