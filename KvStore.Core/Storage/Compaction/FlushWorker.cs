@@ -51,15 +51,7 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
     }
 
     /// <summary>Continues, if there is something to do. Any thread.</summary>
-    public void Wake()
-    {
-        lock (_wanted)
-        {
-            if (_isPosted || _isClosed) return;
-            _isPosted = true;
-            _lane.Post(this);
-        }
-    }
+    public void Wake() => WakeAfter(0);
 
     /// <summary>
     /// Tells how much space is free now. While space is short, the reserve must not be used up for a flush that may not fit. Any thread.
@@ -72,14 +64,16 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
     public void Execute()
     {
         lock (_wanted) _isPosted = false;
-        bool more;
+        var pauseNs = 0L;
         lock (_lock)
         {
             tree.DeleteUnwanted();
-            more = !_isClosed && !engine.HasFailed && Advance(TakeWanted);
+            engine.WriteController.OnFlushStepBegun();
+            if (_isClosed || engine.HasFailed || !Advance(TakeWanted)) return;
+            if (_job is not null && !engine.LacksSpace) pauseNs = engine.WriteController.FlushPauseNs(engine.MemTables.Bytes - _bytesInJob);
         }
 
-        if (more) Wake();
+        WakeAfter(pauseNs);
     }
 
     /// <summary>Flushes everything that was applied before the call. Runs on the caller's thread.</summary>
@@ -116,6 +110,17 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
     }
 
     private bool HasStopped => engine.HasFailed || _trouble is not null;
+
+    private void WakeAfter(long delayNs)
+    {
+        lock (_wanted)
+        {
+            if (_isPosted || _isClosed) return;
+            _isPosted = true;
+            if (delayNs > 0) _lane.PostAfter(delayNs, this);
+            else _lane.Post(this);
+        }
+    }
 
     private void FinishJob()
     {

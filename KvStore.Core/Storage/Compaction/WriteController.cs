@@ -25,6 +25,9 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     // A late flush is expected to need this part of the time that it has taken so far.
     private const double LateShare = 0.5;
 
+    /// <summary>A flush that is not urgent pauses this many times as long as it works.</summary>
+    private const int PausePerStep = 3;
+
     private readonly Lock _lock = new();
     private readonly int _slowTables = 3 * options.Level0CompactionTables;
     private readonly int _fullTables = 5 * options.Level0CompactionTables;
@@ -33,6 +36,8 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     private double _drainedPerSecond = FirstRate;
     private long _flushBeganNs;
     private long _flushNeedsNs;
+    private long _flushPausedNs;
+    private long _stepBeganNs;
     private long _drainBeganNs;
     private int _level0Tables;
     private long _paidAtNs;
@@ -74,10 +79,33 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     {
         lock (_lock)
         {
-            _flushBeganNs = clock.BootTimeNs;
+            (_flushBeganNs, _flushPausedNs) = (clock.BootTimeNs, 0);
             _flushNeedsNs = (long)(bytes / _flushedPerSecond * NsPerSecond);
         }
     }
+
+    /// <summary>
+    /// Returns how long a flush may pause after a step, to leave disk and processors to the clients. It pauses only if
+    /// it would still end well before the next memtables are full.
+    /// </summary>
+    /// <param name="activeBytes">What was written since the flush began.</param>
+    public long FlushPauseNs(long activeBytes)
+    {
+        var now = clock.BootTimeNs;
+        lock (_lock)
+        {
+            var expectedBytes = activeBytes * (1.0 + PausePerStep) * _flushNeedsNs / Math.Max(1, now - _flushBeganNs + _flushPausedNs);
+            var isUrgent = expectedBytes > 0.75 * options.MemTableBytes || activeBytes > 0.4 * options.MemTableBytes;
+            var pauseNs = isUrgent ? 0 : Math.Min(PausePerStep * (now - _stepBeganNs), LongestPauseForOneNs);
+
+            // The speed of a flush does not count its pauses.
+            _flushBeganNs += pauseNs;
+            _flushPausedNs += pauseNs;
+            return pauseNs;
+        }
+    }
+
+    public void OnFlushStepBegun() => _stepBeganNs = clock.BootTimeNs;
 
     /// <param name="bytes">The size of the flushed memtables. A small flush says little about a large one, because syncs take most of its time.</param>
     public void OnFlushEnded(long bytes)

@@ -82,7 +82,7 @@ internal sealed class LeaseTests
         var held = scene.Grant("lock", 3_000, isLock: true);
         foreach (var host in scene.Cluster.Hosts) host.Scheduler.LaneDelays["flush"] = 500_000_000;
         var (value, writes, renewals, throttledMs) = (new string('v', 4_000), new List<SimReply>(), new List<SimReply>(), 0);
-        for (var step = 0; step < 1_000; step++)
+        for (var step = 0; step < 2_000; step++)
         {
             for (var i = 0; i < 4; i++) writes.Add(scene.Cluster.Put(scene.Primary, $"{{a}}{step}.{i}", value));
             if (step % 5 == 0) renewals.Add(Send(scene, WriteOperation.Renew(SimWriter.Utf8(held.Held.Name), held.Held.Id)));

@@ -24,6 +24,18 @@ public sealed class WriteControllerTests
     private long _longestPauseNs;
     private int _stalls;
 
+    [TestCase(5, 30)]
+    [TestCase(20, 0)]
+    public void A_flush_pauses_only_if_the_memtables_fill_slowly(int megabytesPerSecond, int pauseMs)
+    {
+        var controller = new WriteController(_time, _options);
+        controller.OnFlushBegun(_options.MemTableBytes);
+        controller.OnFlushStepBegun();
+        _time.Advance(NsPerSecond / 100);
+
+        controller.FlushPauseNs(activeBytes: megabytesPerSecond * 10_000).ShouldBe(pauseMs * 1_000_000L);
+    }
+
     /// <summary>Speeds in MB/s; the estimates begin wrong by far, and each speed is off by up to a half from one time to the next.</summary>
     [TestCase(100, 12)]
     [TestCase(30, 60)]

@@ -76,7 +76,7 @@ internal static class IoCallSites
         var types = method.DeclaringType!.IsGenericType ? method.DeclaringType.GetGenericArguments() : null;
         var called = method.Module.ResolveMethod(token, types, method.IsGenericMethod ? method.GetGenericArguments() : null)!;
         if (called.DeclaringType != typeof(IFileSystem) && called.DeclaringType != typeof(IFile)) return null;
-        if (called.Name == nameof(IFile.DropCached)) return null; // advice to the kernel, which cannot fail
+        if (called.Name is nameof(IFile.DropCached) or nameof(IFile.ReadAhead)) return null; // advice to the kernel, which cannot fail
         return Enum.TryParse<DiskCall>(called.Name, out var call) ? call : called.IsSpecialName
             ? null
             : throw new InvalidOperationException($"{called.Name} is no call that the simulated disk counts");
