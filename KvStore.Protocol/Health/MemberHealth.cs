@@ -28,7 +28,7 @@ public sealed class MemberHealth
     /// <summary>The node can still make up a quorum, so hosts with unequal disks count as healthy.</summary>
     internal static readonly Finding SlowerDisk = new(
         HealthState.Balancing, "has a slow disk: fsync takes over four times as long as on its peers",
-        $"The other nodes lead instead. {SlowDisk.Advice}");
+        $"Faster nodes take over its primaries. {SlowDisk.Advice}");
 
     private const string FreeDiskSpace = "Free some disk space there. The node then resumes automatically.";
     private const string MergedOnReconnect = "They are merged when it reconnects. Do not delete its data before that.";

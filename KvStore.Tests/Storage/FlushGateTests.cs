@@ -7,6 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>The last flush of a node blocks until the WAL has caught up.</summary>
+[NonParallelizable]
 internal sealed class FlushGateTests
 {
     [Test]

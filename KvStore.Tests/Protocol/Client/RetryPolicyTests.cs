@@ -69,13 +69,14 @@ public sealed class RetryPolicyTests
         policy.OutcomeOf(reply).ShouldBe(Outcome.None);
     }
 
-    [Test]
-    public void Pauses_grow_and_are_bounded()
+    [TestCase(KvError.NotLeader, 4)]
+    [TestCase(KvError.Overloaded, 32)]
+    public void Pauses_grow_and_are_bounded(KvError code, int firstMs)
     {
         var policy = new RetryPolicy(hasEffect: true);
-        var reply = Reply<int>.Refused(new ErrorReply { Code = KvError.Overloaded, Message = "", Outcome = Outcome.NotApplied, Retryable = true });
+        var reply = Reply<int>.Refused(new ErrorReply { Code = code, Message = "", Outcome = Outcome.NotApplied, Retryable = true });
         var pauses = Enumerable.Range(0, 20).Select(_ => policy.MayRetry(reply, out var pauseMs) ? pauseMs : -1).ToArray();
-        pauses[0].ShouldBeInRange(2, 4);
+        pauses[0].ShouldBeInRange(firstMs / 2, firstMs);
         pauses[^1].ShouldBeInRange(100, 200);
         policy.Attempts.ShouldBe(20);
     }
