@@ -25,6 +25,9 @@ internal sealed class SegmentSupply(
     /// <summary>The pause after a step of filling, as a multiple of the time that it took: on a busy disk the steps become rare.</summary>
     private const int PausePerStep = 4;
 
+    /// <summary>A step that has met a stall must not delay the next one for minutes.</summary>
+    private const long MaxPauseNs = 1_000_000_000;
+
     private const long LookForSpaceNs = 1_000_000_000;
     private static readonly byte[] Zeros = new byte[StepBytes];
     private readonly Lock _lock = new();
@@ -69,6 +72,9 @@ internal sealed class SegmentSupply(
             lock (_lock) return _isStarved;
         }
     }
+
+    /// <summary>Whether the log's syncs are slow for lack of a spare. Filling then makes no pauses. Any thread.</summary>
+    public bool IsAwaited { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Tells the supply that a spare from an earlier run exists.</summary>
     public void AdoptSpare() => SetReady(segmentBytes);
@@ -201,7 +207,7 @@ internal sealed class SegmentSupply(
             onStarved();
             Pause(LookForSpaceNs);
         }
-        else if (_filled < segmentBytes) Pause(PausePerStep * (clock.BootTimeNs - startNs));
+        else if (_filled < segmentBytes) Pause(IsAwaited ? 0 : Math.Min(MaxPauseNs, PausePerStep * (clock.BootTimeNs - startNs)));
         else
         {
             _filling!.Dispose();

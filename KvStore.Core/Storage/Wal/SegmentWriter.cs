@@ -52,6 +52,7 @@ internal sealed class SegmentWriter(
         var segment = segments.Newest;
         var isSlow = End > segment.FilledBytes && batch.PaddedLength <= WalFormat.SmallBatchBytes;
         _slowBatches = isSlow ? _slowBatches + 1 : 0;
+        supply.IsAwaited = _slowBatches >= SlowBatchesToLeave;
         segment.FilledBytes = Math.Max(segment.FilledBytes, End);
     }
 
