@@ -27,6 +27,8 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         }
     }
 
+    public IClock Clock => clock;
+
     private long NowMs => clock.BootTimeNs / 1_000_000;
 
     /// <inheritdoc cref="MemberHosts.CallerAt"/>

@@ -65,7 +65,7 @@ internal sealed class Listener : IDisposable
         }
 
         _large = new LargeFrames(scheduler);
-        _tls = new TlsAcceptor(limits, scheduler, log, new PriorityHandshakes(scheduler, clock));
+        _tls = new TlsAcceptor(limits, scheduler, log);
         _hellos = new HelloHandler(host, limits, _large, clock, log);
         foreach (var socket in _sockets) _ = AcceptLoop.RunAsync(socket, OnAccepted, log, _stop.Token);
     }

@@ -3,9 +3,9 @@ using KvStore.Core.Io;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// Threads of normal priority for a quota of the data port's TLS handshakes. On a busy host, threads of low priority
-/// would delay peer links for seconds. A peer cannot be told from other callers before its handshake, so the quota is
-/// for all: a flood uses it up, and gains only that much processor time.
+/// Threads of normal priority for a quota of a listener's TLS handshakes. On a busy host, threads of low priority would
+/// delay peer links for seconds, and clients that reconnect together would time out again and again. A caller is unknown
+/// before its handshake, so the quota is for all: a flood uses it up, and gains only that much processor time.
 /// </summary>
 internal sealed class PriorityHandshakes(IScheduler scheduler, IClock clock) : IDisposable
 {

@@ -10,11 +10,10 @@ namespace KvStore.Daemon.Listeners;
 
 /// <summary>Runs the TLS handshakes of one listener, within the node's limits.</summary>
 /// <param name="log">Receives each failed handshake. The node's log limits their rate.</param>
-/// <param name="priority">Null for a listener that serves no peers. The acceptor owns it.</param>
-internal sealed class TlsAcceptor(
-    ConnectionLimits limits, IScheduler scheduler, ILogger log, PriorityHandshakes? priority = null) : IDisposable
+internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler, ILogger log) : IDisposable
 {
     private readonly TlsHandshakePool _pool = new(scheduler, TlsHandshakePool.DefaultThreads);
+    private readonly PriorityHandshakes _priority = new(scheduler, limits.Handshakes.Clock);
 
     /// <summary>Returns null if the handshake has failed, or if the caller's host has abandoned too many.</summary>
     /// <param name="counted">The connection, as <see cref="HandshakeLimits"/> knows it.</param>
@@ -25,7 +24,7 @@ internal sealed class TlsAcceptor(
     {
         var (host, isMember) = limits.Handshakes.CallerAt(remote);
         if (!limits.Handshakes.TryBeginTls(counted, host, remote.Address.ToString())) return null;
-        var pool = priority?.TryTake() ?? _pool;
+        var pool = _priority.TryTake() ?? _pool;
         using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
         try
         {
@@ -47,7 +46,7 @@ internal sealed class TlsAcceptor(
 
     public void Dispose()
     {
-        priority?.Dispose();
+        _priority.Dispose();
         _pool.Dispose();
     }
 }
