@@ -315,7 +315,8 @@ public sealed class ClusterHealth
         var silent = Members.Where(member => member is { Status: null, Failure.Length: > 0 }).Select(member => member.Member.Node).ToHashSet();
         if (Enumerable.Range(0, Topology.PartitionCount).Count(partition => !KeepsMajority(partition, silent)) is > 0 and var unconfirmed)
             return $"{unconfirmed} {of} may have lost their majority, because most of their replicas did not answer";
-        if (_overloaded.Length > 0) return $"the primaries on {Spoken.And(_overloaded)} are overloaded, and refuse some writes of the heaviest clients";
+        if (_overloaded is [var only]) return $"{only} is overloaded, and refuses some writes of the heaviest clients";
+        if (_overloaded.Length > 0) return $"{Spoken.And(_overloaded)} are overloaded, and refuse some writes of the heaviest clients";
         if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would refuse strong writes after one more failure";
         if (MayLackReplicas) return "everything works, but a replacement may not have its replicas yet";
         if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";

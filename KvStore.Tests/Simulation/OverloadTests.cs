@@ -57,6 +57,22 @@ internal sealed class OverloadTests
         cluster.Running.Select(node => node.Replicas.First().Shard.Backlog.Cost).ShouldBe([0, 0, 0]);
     }
 
+    [Test]
+    public void A_saturated_disk_does_not_count_as_slow()
+    {
+        using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
+        var terms = Terms(cluster);
+        Send(cluster, 3 * Capacity, 3, Put(ValueBytes));
+        cluster.World.RunFor(600 * Ms);
+
+        // A flush takes most of one disk, before the overload is reported.
+        cluster.WithSyncs(700).World.RunFor(1_400 * Ms);
+        cluster.WithSyncs(SyncMs).World.RunFor(3_000 * Ms);
+
+        cluster.Timeline.ShouldNotContain(line => line.Contains("slow fdatasync", StringComparison.Ordinal));
+        Terms(cluster).ShouldBe(terms);
+    }
+
     [TestCase(2_000, 0, Description = "a majority whose syncs take seconds")]
     [TestCase(2, 600, Description = "distant sites")]
     public void Latency_is_no_overload(int syncMs, int roundTripMs)

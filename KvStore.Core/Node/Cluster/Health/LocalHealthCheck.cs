@@ -19,6 +19,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Under overload, full batches share a saturated disk with flush and compaction.</summary>
     private const long SlowSyncUnderOverloadNs = 4 * SlowSyncNs;
 
+    /// <summary>Two full batches of the WAL.</summary>
+    private const long SaturatedBytes = 2 << 20;
+
     /// <summary>One sync that ended a longer stall says little about the next one.</summary>
     private const long MaxSyncNs = 30_000_000_000;
 
@@ -30,6 +33,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private readonly List<long> _peerTimesNs = [];
     private long _slowDiskUntilNs;
     private long _starvedUntilNs;
+    private long _saturatedUntilNs;
     private uint _condition;
     private (Lsn Durable, long WaitNs) _lastSeen;
 
@@ -39,12 +43,17 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Any thread.</summary>
     public NodeCondition Condition => (NodeCondition)Volatile.Read(ref _condition);
 
+    /// <summary>Whether load explains long syncs: a node is overloaded, or full batches queue for this disk.</summary>
+    public bool IsSaturated { get; private set; }
+
     public LeaderFitness Fitness { get; private set; }
 
     public void Examine(long nowNs)
     {
         var isPeerOverloaded = peers.Values.Any(peer => peer is { Alive: true, Report.IsOverloaded: true });
         var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
+        if (isOverloaded || (log.PendingBytes > SaturatedBytes && log.QueueWaitNs > 0)) _saturatedUntilNs = nowNs + SlowSyncUnderOverloadNs;
+        IsSaturated = nowNs < _saturatedUntilNs;
         ExamineLog(isOverloaded, nowNs);
 
         // If only this node is overloaded, its host may be the cause.
@@ -62,7 +71,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
 
         // Under overload, the sync times include the device's queue. They must not justify a still longer one.
-        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs)) / (isOverloaded ? 2 : 1);
+        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs)) / (IsSaturated ? 2 : 1);
     }
 
     private void LogOnset(NodeCondition begun)
@@ -77,7 +86,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
 
     private void ExamineLog(bool isOverloaded, long nowNs)
     {
-        var slowNs = isOverloaded ? SlowSyncUnderOverloadNs : SlowSyncNs;
+        var slowNs = IsSaturated ? SlowSyncUnderOverloadNs : SlowSyncNs;
         var durable = log.Durable;
         var waitNs = log.DiskWaitNs(nowNs);
         if (waitNs > slowNs) _slowDiskUntilNs = nowNs + RememberedNs;

@@ -30,6 +30,9 @@ internal sealed class LeaderBalancer(
     private long _nextFailbackNs;
     private int _failbacksLeft;
 
+    /// <summary>A shorter wait for the local disk is no hang.</summary>
+    public long DiskTimeoutNs => (localHealth.IsSaturated ? 3 : 1) * TimeoutNs;
+
     private long TimeoutNs => context.Options.TimeoutNs;
 
     /// <summary>A leader transfer has failed if the target does not lead after this time.</summary>

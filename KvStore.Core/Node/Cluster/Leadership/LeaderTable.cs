@@ -114,7 +114,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     }
 
     private bool DiskHangs(ReplicaStatus status, long stallNs) =>
-        stallNs > context.Options.TimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs && stallNs > context.Options.TimeoutNs + (2 * othersNs);
+        stallNs > balancer.DiskTimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs && stallNs > balancer.DiskTimeoutNs + (2 * othersNs);
 
     /// <summary>
     /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.

@@ -26,10 +26,10 @@ internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue a
 
     /// <summary>
     /// Whether the disk hangs or is far behind. Pending WAL writes of all partitions pile up in memory, because the other nodes commit without this one.
-    /// The fast writes and votes of this node would wait behind them.
+    /// This node's fast writes would wait behind them. The limit in time spares a follower that the quorum needs.
     /// </summary>
     private bool IsDiskBehind => shard.Log.Wal.PendingBytes > shard.Context.Options.MaxNodeUncommittedBytes
-        || shard.Log.Wal.QueueWaitNs > shard.Backlog.MaxWaitNs;
+        || (raft.Commit > raft.Durable && shard.Log.Wal.QueueWaitNs > shard.Backlog.MaxWaitNs);
 
     private bool HasCapacityFor(int bytes) => !IsInstalling && !applies.IsFull && !IsEngineFull && !IsDiskBehind && shard.Log.HasCapacityFor(bytes);
 
