@@ -52,7 +52,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     {
         var isPeerOverloaded = peers.Values.Any(peer => peer is { Alive: true, Report.IsOverloaded: true });
         var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
-        if (isOverloaded || (log.PendingBytes > SaturatedBytes && log.QueueWaitNs > 0)) _saturatedUntilNs = nowNs + SlowSyncUnderOverloadNs;
+        if (isOverloaded || log.PendingBytes > SaturatedBytes) _saturatedUntilNs = nowNs + SlowSyncUnderOverloadNs;
         IsSaturated = nowNs < _saturatedUntilNs;
         ExamineLog(isOverloaded, nowNs);
 
