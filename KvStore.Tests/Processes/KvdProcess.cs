@@ -170,6 +170,10 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         if (_process is not { HasExited: false } process) return;
         _ = kill(process.Id, number);
         if (number == 9) process.WaitForExit();
+
+        // The other threads keep running until the main thread has got a processor, and has taken the signal.
+        if (number == BackgroundProcess.SigStop)
+            Eventually.Holds(() => File.ReadAllText($"/proc/{process.Id}/stat").Contains(") T ", StringComparison.Ordinal));
     }
 
     /// <summary>Sends SIGTERM, and returns the exit code.</summary>
