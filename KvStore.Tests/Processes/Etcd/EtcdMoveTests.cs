@@ -52,7 +52,15 @@ internal sealed class EtcdMoveTests
         cluster.RunAsOperator(_directory, "kvctl snapshot restore all.kvsnap");
 
         var record = (await etcd.SendAsync(Range("k/*"))).Kvs.ShouldHaveSingleItem();
-        (record.Value, record.CreateRevision, record.ModRevision, record.Version).ShouldBe((Bytes("3"), 2, 2, 1));
-        (await stream.EventsAsync(1)).Single().Kv.ShouldBe(record);
+        (record.Value, record.CreateRevision, record.Version).ShouldBe((Bytes("3"), record.ModRevision, 1));
+        if (record.ModRevision == 2)
+        {
+            (await stream.EventsAsync(1)).Single().Kv.ShouldBe(record);
+            return;
+        }
+
+        // A timer raises the revision far above the old cluster's, and it has fired before the record arrived.
+        record.ModRevision.ShouldBeGreaterThan(int.MaxValue);
+        (await stream.NextAsync()).CompactRevision.ShouldBeGreaterThan(int.MaxValue);
     }
 }
