@@ -33,6 +33,9 @@ internal sealed class LeaderBalancer(
     /// <summary>A shorter wait for the local disk is no hang.</summary>
     public long DiskTimeoutNs => (localHealth.IsSaturated ? 3 : 1) * TimeoutNs;
 
+    /// <summary>The load makes the local syncs slow, and it would do the same to the next leader.</summary>
+    private bool IsOnlySaturated => localHealth.IsSaturated && localHealth.Condition == NodeCondition.None;
+
     private long TimeoutNs => context.Options.TimeoutNs;
 
     /// <summary>A leader transfer has failed if the target does not lead after this time.</summary>
@@ -84,7 +87,7 @@ internal sealed class LeaderBalancer(
             // The peer may have halted and just transferred leadership here. So its state counts only once it has echoed this node's claim.
             if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
-            var isFitter = FitnessOf(peer).MustReplace(localHealth.Fitness) && !StaysInZone(peer, third);
+            var isFitter = FitnessOf(peer).MustReplace(localHealth.Fitness) && !IsOnlySaturated && !StaysInZone(peer, third);
             if (isFitter || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
 
             // Leadership fails back only to the most preferred node or into a better zone, because the others are equally good.
