@@ -139,6 +139,7 @@ internal sealed class ClientPackageTests
 
     /// <summary>A busy machine only adds time, so the best of a few rounds counts.</summary>
     [Test]
+    [NonParallelizable] // An interpreter needs CPU time to exit, which the clusters of other fixtures would take.
     public async Task A_service_follows_its_configuration_leads_and_stops_within_a_second([Values] bool isPython, [Values] Outage outage)
     {
         var seconds = double.MaxValue;
