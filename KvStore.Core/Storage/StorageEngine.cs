@@ -260,7 +260,8 @@ public sealed class StorageEngine : IDisposable
     /// <summary>Tells that the log has grown. See <see cref="StorageOptions.LoggedBytesPerFlush"/>. Any thread.</summary>
     public void NoteLogged(long bytes)
     {
-        _background.NoteLogged(bytes);
+        WriteController.OnLogged(bytes);
+        _background.NoteLogged((long)(bytes * WriteController.Expansion));
         _flush.NoteLogged(bytes, Math.Max(_options.LoggedBytesPerFlush, 4 * _options.MemTableBytes));
     }
 

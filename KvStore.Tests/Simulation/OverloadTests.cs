@@ -58,6 +58,23 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    public void A_light_client_outlasts_a_write_stall_of_two_seconds()
+    {
+        using var cluster = WithSyncs(2, 2, 2);
+        var isHeld = true;
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => isHeld && lane == "flush";
+        Send(cluster, 1_500, 12, Put(ValueBytes));
+        cluster.World.RunUntil(() => cluster.Running.Any(node => node.Replicas.First().Shard.Context.Storage().IsFull), 30_000 * Ms).ShouldBeTrue();
+
+        var light = Send(cluster, 30, 2, Put(100), host: 2);
+        cluster.World.RunFor(2_500 * Ms);
+        isHeld = false;
+        cluster.World.RunFor(2_000 * Ms);
+
+        MustBeApplied(light);
+    }
+
+    [Test]
     public void A_saturated_disk_does_not_count_as_slow()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);

@@ -11,6 +11,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
+using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas;
@@ -283,7 +284,7 @@ public sealed class Shard : IWorkItem
     internal void Stop(Action stopped)
     {
         _stopping = true;
-        while (_throttled.TryTake(long.MaxValue, false, out var throttled)) Refuse(throttled, WriteVerdict.ShuttingDown);
+        while (_throttled.TryTake(long.MaxValue, isFull: false, isStalled: false, out var throttled)) Refuse(throttled, WriteVerdict.ShuttingDown);
         while (_renewals.TryTake(long.MaxValue, out var renewal)) Refuse(renewal, WriteVerdict.ShuttingDown);
         foreach (var replica in _replicas.Values) replica.Stop();
         stopped();
@@ -386,7 +387,8 @@ public sealed class Shard : IWorkItem
 
     private void TakeDueWrites()
     {
-        while (_throttled.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
+        var storage = Context.Storage();
+        while (_throttled.TryTake(NowNs, storage.IsFull, storage.Pressure == WritePressure.Stall, out var write)) Take(write);
         while (_renewals.TryTake(NowMs, out var renewal)) Take(renewal);
         _timer.Reset(NowMs);
         _timer.Add(Math.Min(_throttled.NextCheckMs(NowNs), _renewals.DueMs));

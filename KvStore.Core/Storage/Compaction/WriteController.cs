@@ -28,6 +28,9 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     /// <summary>A flush that is not urgent pauses this many times as long as it works.</summary>
     private const int PausePerStep = 3;
 
+    /// <summary>A history keeps the old and the new value beside the record.</summary>
+    private const double MaxExpansion = 3;
+
     private readonly Lock _lock = new();
     private readonly int _slowTables = 3 * options.Level0CompactionTables;
     private readonly int _fullTables = 5 * options.Level0CompactionTables;
@@ -41,6 +44,11 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     private long _drainBeganNs;
     private int _level0Tables;
     private long _paidAtNs;
+    private long _unflushedLogBytes;
+    private double _expansion = 1;
+
+    /// <summary>The bytes that the memtables took for each logged byte, as of the last large flush.</summary>
+    public double Expansion => Volatile.Read(ref _expansion);
 
     /// <summary>What the senders of writes must do, if space is not considered.</summary>
     /// <param name="memTableBytes">In active and frozen memtables.</param>
@@ -75,10 +83,15 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
         lock (_lock) _paidAtNs = Math.Max(_paidAtNs, Math.Min(now + LongestPauseForOthersNs, PaidAtWith(bytes, memTableBytes, level0Tables, now)));
     }
 
+    public void OnLogged(long bytes) => Interlocked.Add(ref _unflushedLogBytes, bytes);
+
     public void OnFlushBegun(long bytes)
     {
         lock (_lock)
         {
+            var logged = Interlocked.Exchange(ref _unflushedLogBytes, 0);
+            if (bytes < options.MemTableBytes / 2) OnLogged(Math.Max(0, logged - bytes));
+            else if (logged > 0) _expansion = Math.Clamp((double)bytes / logged, 1, MaxExpansion);
             (_flushBeganNs, _flushPausedNs) = (clock.BootTimeNs, 0);
             _flushNeedsNs = (long)(bytes / _flushedPerSecond * NsPerSecond);
         }
@@ -138,10 +151,11 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     private long PaidAtWith(long bytes, long memTableBytes, int level0Tables, long now)
     {
         var rate = Math.Min(MemoryRate(memTableBytes, now), Level0Rate(level0Tables));
-        return Math.Max(_paidAtNs, now) + (long)Math.Min(LongestPauseForOneNs, bytes / rate * NsPerSecond);
+        return Math.Max(_paidAtNs, now) + (long)Math.Min(LongestPauseForOneNs, bytes * _expansion / rate * NsPerSecond);
     }
 
-    private bool IsMemoryShort(long memTableBytes) => memTableBytes >= 1.5 * options.MemTableBytes;
+    /// <summary>The writes that are already admitted need more room if they expand, so the pacing then begins earlier.</summary>
+    private bool IsMemoryShort(long memTableBytes) => memTableBytes >= (Expansion < 1.75 ? 1.5 : 1.1) * options.MemTableBytes;
 
     private double MemoryRate(long memTableBytes, long now)
     {

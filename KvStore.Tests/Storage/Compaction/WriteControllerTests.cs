@@ -36,6 +36,23 @@ public sealed class WriteControllerTests
         controller.FlushPauseNs(activeBytes: megabytesPerSecond * 10_000).ShouldBe(pauseMs * 1_000_000L);
     }
 
+    [Test]
+    public void Writes_that_a_history_triples_are_paced_earlier_and_three_times_as_long()
+    {
+        PauseNs(expansion: 1, memTableMiB: 80).ShouldBe(0);
+        PauseNs(expansion: 3, memTableMiB: 80).ShouldBeGreaterThan(0);
+        (PauseNs(expansion: 3, memTableMiB: 100) / (double)PauseNs(expansion: 1, memTableMiB: 100)).ShouldBe(3, 0.01);
+
+        long PauseNs(int expansion, long memTableMiB)
+        {
+            var controller = new WriteController(_time, _options);
+            controller.OnLogged(_options.MemTableBytes / expansion);
+            controller.OnFlushBegun(_options.MemTableBytes);
+            controller.TryPace(WriteBytes, memTableMiB << 20, 0, out var pauseNs).ShouldBeTrue();
+            return pauseNs;
+        }
+    }
+
     /// <summary>Speeds in MB/s; the estimates begin wrong by far, and each speed is off by up to a half from one time to the next.</summary>
     [TestCase(100, 12)]
     [TestCase(30, 60)]

@@ -13,6 +13,7 @@ internal sealed class ThrottledWrites(WriteBacklog backlog)
 
     private const long RecheckNs = 5 * NsPerMs;
     private const long LongestOverdueNs = 1_000 * NsPerMs;
+    private const long LongestOverdueIfLightNs = 3_000 * NsPerMs;
     private const long NsPerMs = 1_000_000;
 
     private readonly Queue<(long DueNs, PendingWrite Write)> _queue = new();
@@ -34,10 +35,13 @@ internal sealed class ThrottledWrites(WriteBacklog backlog)
     /// <summary>
     /// Takes the first write if its pause is over. While the engine is full, a write waits up to a second longer, and then the replica refuses it.
     /// </summary>
-    public bool TryTake(long nowNs, bool isFull, [NotNullWhen(true)] out PendingWrite? write)
+    /// <param name="isStalled">Whether the disk has space, so that the running flush will end the wait. Light flows then wait longer.</param>
+    public bool TryTake(long nowNs, bool isFull, bool isStalled, [NotNullWhen(true)] out PendingWrite? write)
     {
         write = null;
         if (!_queue.TryPeek(out var next) || next.DueNs > nowNs - (isFull ? LongestOverdueNs : 0)) return false;
+        if (isStalled && next.Write.Flow is { } flow && !backlog.IsExcess(flow)
+            && nowNs < Math.Min(next.DueNs + LongestOverdueIfLightNs, next.Write.DeadlineNs - LongestOverdueNs)) return false;
         write = _queue.Dequeue().Write;
 
         // It counts again if its replica logs it.

@@ -77,6 +77,9 @@ internal sealed class WriteBacklog(Prng random)
         return 2 * own > heaviest;
     }
 
+    /// <summary>Whether refusing a flow's writes would shorten the wait of the others.</summary>
+    public bool IsExcess(in WriteFlow flow) => Cost > MinLimit && IsHeavy(flow);
+
     public Ticket TicketFor(in WriteFlow flow, int bytes, long nowNs) => new(flow, bytes + CostPerWrite, nowNs, _completed);
 
     public void Add(in Ticket ticket)
