@@ -53,7 +53,7 @@ internal sealed class BadDiskPart(Testbed bed)
                 bed.ReportSlowdown($"{NameOf(index)}, {whose} disk {faults[fault].Name}", samples, _healthy[index], 0.99, 2);
 
             // The disk's server catches up, so that only one is behind at a time.
-            await Task.Delay(200, bed.Cancellation);
+            await bed.SettleAsync(0.2);
         }
     }
 

@@ -14,6 +14,7 @@ internal sealed class ApiConnection : ClientConnection
     private const int MaxRequestLineBytes = 32 << 10;
 
     private volatile Phase _phase;
+    private (long Bytes, long AtNs) _arrived;
     private (long Bytes, long SinceMs) _sent = (0, Environment.TickCount64);
 
     public ApiConnection(AcceptedConnection accepted)
@@ -35,6 +36,9 @@ internal sealed class ApiConnection : ClientConnection
     /// <summary>The memory of the current request.</summary>
     public MemoryReservation Reservation { get; }
 
+    /// <summary>Whether the node has refused the current request for overload, and so has counted it.</summary>
+    public bool WasRefusedByNode { get; set; }
+
     public override int Pending => _phase == Phase.Idle ? 0 : 1;
 
     /// <summary>Each route limits its body, and <see cref="Tick"/> closes a connection whose client does not read.</summary>
@@ -49,7 +53,15 @@ internal sealed class ApiConnection : ClientConnection
     public override void OnRequest()
     {
         _phase = Phase.Serving;
+        WasRefusedByNode = false;
         base.OnRequest();
+    }
+
+    /// <summary>Returns how long the current request has waited at least, behind pipelined ones.</summary>
+    public long MeasureWaitNs(long nowNs)
+    {
+        if (Link.Receiver.BytesConsumed > _arrived.Bytes) _arrived = (Link.Receiver.CountArrived(), nowNs);
+        return nowNs - _arrived.AtNs;
     }
 
     public void OnSending() => _phase = Phase.Sending;

@@ -23,6 +23,8 @@ namespace KvStore.Daemon.Api;
 internal sealed class ApiHandler(
     ApiContext node, ApiAccess access, AnonymousAccess anonymous, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
 {
+    private readonly PipelineAdmission _admission = new(node);
+
     public async Task RespondAsync(HttpExchange exchange)
     {
         var connection = exchange.Feature<ApiConnection>();
@@ -57,19 +59,30 @@ internal sealed class ApiHandler(
         var route = RouteTable.Find(exchange.Method, path);
         Principal? principal = null;
         ApiRequest? request = null;
+        var isAdmitted = false;
         try
         {
             if (!(route?.IsPublic ?? publicPages.Contains(path))) principal = access.Authenticate(exchange, connection);
             if (await anonymous.RefusalOfAsync(exchange, connection, principal, path) is var (status, message))
                 return Failure(exchange, new KvException(KvError.Unauthorized, message), status: status);
             if (route is null) return path.StartsWith(RouteTable.Root, StringComparison.Ordinal) ? NoRoute(exchange, path) : await PageAsync(exchange, path);
+            if (PipelineAdmission.Covers(route))
+            {
+                isAdmitted = _admission.TryBegin(connection, exchange.ContentLength ?? 0);
+                if (!isAdmitted)
+                {
+                    node.Host.Activity.OnError(principal?.Author, KvError.Overloaded);
+                    return _admission.Refusal;
+                }
+            }
+
             request = new ApiRequest(route, exchange, node, principal);
             await request.ReadBodyAsync();
             return await request.NegotiateAsync(await route.Serve(request));
         }
         catch (KvException failure)
         {
-            if (failure.Code == KvError.Overloaded) node.Host.NoteOverload("the HTTP API has answered with 429");
+            if (failure.Code == KvError.Overloaded && !connection.WasRefusedByNode) node.Host.NoteOverload("the HTTP API has answered with 429");
             var needsToken = failure.Code == KvError.Unauthorized && (principal is null || AnonymousAccess.IsAnonymous(principal));
             var response = Failure(exchange, failure, request, needsToken ? 401 : 0);
             return needsToken && ApiAccess.MayOfferBasic(exchange, connection)
@@ -83,6 +96,7 @@ internal sealed class ApiHandler(
         }
         finally
         {
+            if (isAdmitted) _admission.End();
             request?.Dispose();
         }
     }

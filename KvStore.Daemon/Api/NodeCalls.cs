@@ -138,6 +138,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         protected override Exception FailureOf(ErrorReply error)
         {
             calls.NoteError(error.Code);
+            if (error.Code == KvError.Overloaded) connection.WasRefusedByNode = true;
             return new KvException(error, due == FrameType.WriteReply && error.Outcome == Outcome.None ? Outcome.Unknown : error.Outcome);
         }
 

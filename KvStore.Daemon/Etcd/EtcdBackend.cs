@@ -235,7 +235,7 @@ internal sealed class EtcdBackend : IDisposable
 
     /// <summary>
     /// Repeats a call that was refused for overload, because etcd's clients do not. The calls of a connection take turns, and leave the last quarter of their
-    /// time for the answer.
+    /// time for the answer. If new calls show that the overload lasts, the waiting ones are refused with them.
     /// </summary>
     private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
@@ -248,7 +248,12 @@ internal sealed class EtcdBackend : IDisposable
             await exchange.Connection.RetryTurn.WaitAsync(end.Token);
             try
             {
-                for (var pause = s_firstBackoff; !await TryCallAsync(exchange, call, take); pause *= 2) await Task.Delay(pause, end.Token);
+                for (var pause = s_firstBackoff; ; pause *= pause < s_retryPause ? 2 : 1)
+                {
+                    exchange.IsShed = exchange.MayBeShed && call.MayWrite && exchange.Connection.Overload.IsSustained(_clock.BootTimeNs);
+                    if (exchange.IsShed || await TryCallAsync(exchange, call, take)) return;
+                    await Task.Delay(pause, end.Token);
+                }
             }
             finally
             {

@@ -44,6 +44,9 @@ public sealed class ReceiveBuffer
 
     public long UnexaminedBytes => _committed - _examined;
 
+    /// <summary>The bytes since the link was opened.</summary>
+    internal (long Consumed, long Received) Progress => (_consumed, _committed);
+
     /// <summary>Whether <see cref="TryRead"/> returns a result or throws.</summary>
     public bool IsReadable => UnexaminedBytes > 0 || _isCanceled || HasEnded;
 

@@ -63,15 +63,15 @@ internal sealed class OverloadedListenerTests
         await Eventually.HoldsAsync(async () => (await api.SendAsync("PUT /v1/keys/%7Betcd%7Dfull?write=fast", value)).Status == 429);
         (await api.SendAsync("PUT /v1/keys/%7Betcd%7Drefused", value)).Expect(429).Text.ShouldContain("not_applied");
 
-        // The listener retries calls in order, so only a refusal can overtake an earlier call.
         var calls = new List<Task>();
         await Eventually.HoldsAsync(() =>
         {
             calls.Add(etcd.PutAsync("refused", value));
-            return Overtaker() is not null;
+            return calls.Exists(call => call.IsCompleted);
         });
-        (await EtcdClient.RefusalOf(calls.First(call => call.IsCompleted))).ShouldBe("ResourceExhausted: etcdserver: too many requests");
 
-        Task? Overtaker() => calls.SkipWhile(call => call.IsCompleted).FirstOrDefault(call => call.IsCompleted);
+        // The waiting calls end with the burst. The listener would log it if their time had run out instead.
+        foreach (var call in calls) (await EtcdClient.RefusalOf(call)).ShouldBe("ResourceExhausted: etcdserver: too many requests");
+        cluster.Nodes[primary].Log.ShouldNotContain("the etcd listener has answered");
     }
 }

@@ -45,6 +45,8 @@ public sealed class LoopLink : ILink, IWorkItem
 
     public EventLoop Loop => _loop;
 
+    internal LoopReceiver Receiver => _receiver;
+
     internal bool HasPriority { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     /// <summary>Whether the other side sends nothing more, or the link is closed. Received bytes may still be unread.</summary>

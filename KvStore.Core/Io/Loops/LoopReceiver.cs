@@ -35,6 +35,28 @@ internal sealed class LoopReceiver(Socket socket, Action resume) : PipeReader, I
     /// <summary>The errno that ended receiving, or 0.</summary>
     public int Error => Volatile.Read(ref _error);
 
+    /// <summary>The bytes that the reader has consumed since the link was opened.</summary>
+    public long BytesConsumed
+    {
+        get
+        {
+            lock (_gate) return _buffer.Progress.Consumed;
+        }
+    }
+
+    /// <summary>Returns the bytes that have reached this host, with those in the socket. 0 if that is closed.</summary>
+    public long CountArrived()
+    {
+        try
+        {
+            lock (_gate) return _buffer.Progress.Received + socket.Available;
+        }
+        catch (Exception closed) when (closed is ObjectDisposedException or SocketException)
+        {
+            return 0;
+        }
+    }
+
     /// <summary>Receives what the socket has. Only the loop calls this.</summary>
     /// <param name="isEnding">The other side sends nothing more, or the connection is broken.</param>
     /// <returns>True if there may be more, and it is the turn of other links.</returns>

@@ -24,12 +24,13 @@ namespace KvStore.Tests.Daemon.Api;
 [TestFixture]
 internal sealed class ApiListenerTests
 {
-    private const int Slots = 30;
+    private const int Slots = 40;
 
     private static readonly byte[] s_secret = [.. Enumerable.Repeat((byte)7, AccessToken.SecretBytes)];
     private static readonly string s_head = $"HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {Convert.ToHexString(s_secret)}\r\n";
 
     private readonly Stack<IDisposable> _owned = [];
+    private readonly SkippingClock _clock = new();
     private StubHost _host = null!;
     private ConnectionLimits _limits = null!;
     private ApiAccess _access = null!;
@@ -39,7 +40,7 @@ internal sealed class ApiListenerTests
     [SetUp]
     public void Start()
     {
-        var (clock, log, scheduler, port) = (new SystemClock(), NullLogger.Instance, new ThreadPoolScheduler(Fail), KvdBinary.FreePort());
+        var (clock, log, scheduler, port) = (_clock, NullLogger.Instance, new ThreadPoolScheduler(Fail), KvdBinary.FreePort());
         _host = new StubHost().Secure(new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf(s_secret) });
         (_loops, _limits) = (Own(new EventLoops(1, Fail)), Own(new ConnectionLimits(_host, Slots, clock, log)));
         _access = new ApiAccess(_host, log);
@@ -95,6 +96,39 @@ internal sealed class ApiListenerTests
         (await StatusLineAsync(Own(await BeginUploadAsync()))).ShouldBe("HTTP/1.1 100");
 
         Task<Socket> BeginUploadAsync() => _api.BeginAsync($"PUT /v1/keys/k {s_head}Expect: 100-continue\r\nContent-Length: {Limits.ValueBytes}\r\n\r\n");
+    }
+
+    [TestCase(PipelineAdmission.MinWrites, "PUT /v1/keys/k", 429)]
+    [TestCase(PipelineAdmission.MinWrites, "DELETE /v1/leases/k?lease=0000000000000007", 507)]
+    [TestCase(PipelineAdmission.MinWrites - 1, "PUT /v1/keys/k", 507)]
+    public async Task A_write_that_has_waited_in_a_pipeline_is_refused_if_the_node_is_busy(int others, string request, int status)
+    {
+        var put = $"PUT /v1/keys/k {s_head}Content-Length: 0\r\n\r\n";
+        for (var i = 0; i < others; i++) Own(await _api.BeginAsync(put));
+        await Eventually.HoldsAsync(() => _host.Requests.Count == others);
+        _host.Requests.Clear();
+        var responses = ApiClient.ReadToEndAsync(Own(await _api.BeginAsync($"{put}{request} {s_head}Content-Length: 0\r\nConnection: close\r\n\r\n")));
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+
+        _clock.Advance(1_000_000_000);
+        await Eventually.HoldsAsync(() =>
+        {
+            if (_host.Requests.TryDequeue(out var write)) write.Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+            return responses.IsCompleted;
+        });
+
+        (await responses).Split("HTTP/1.1 ")[1..].Select(response => response[..3]).ShouldBe(["507", $"{status}"]);
+        _host.Notes.Contains("shedding").ShouldBe(status == 429);
+    }
+
+    [Test]
+    public async Task A_refusal_of_the_node_is_not_counted_again()
+    {
+        var put = _api.SendAsync("PUT /v1/keys/k", "v");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        _host.Requests.Single().Context.Reply(ErrorReply.Refusal(KvError.Overloaded, "queued", isWrite: true));
+        (await put).Expect(429);
+        _host.Notes.ShouldBeEmpty();
     }
 
     [Test]
@@ -278,5 +312,17 @@ internal sealed class ApiListenerTests
     {
         _owned.Push(disposable);
         return disposable;
+    }
+
+    private sealed class SkippingClock : IClock
+    {
+        private readonly SystemClock _system = new();
+        private long _skippedNs;
+
+        public long BootTimeNs => _system.BootTimeNs + Volatile.Read(ref _skippedNs);
+
+        public long WallMs => _system.WallMs;
+
+        public void Advance(long ns) => Interlocked.Add(ref _skippedNs, ns);
     }
 }

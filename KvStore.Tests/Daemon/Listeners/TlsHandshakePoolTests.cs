@@ -1,7 +1,11 @@
 using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Daemon.Listeners;
+using KvStore.Protocol.Links;
 using KvStore.Tests.Simulation;
+using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
 
@@ -58,12 +62,44 @@ public sealed class TlsHandshakePoolTests
         int Flood() => Enumerable.Range(0, 1_000).Count(_ => priority.TryTake() is not null);
     }
 
+    [Test]
+    public async Task A_client_gets_its_handshake_while_threads_of_low_priority_starve()
+    {
+        var host = new StubHost().Secure();
+        using var limits = new ConnectionLimits(host, 10, new SystemClock(), NullLogger.Instance);
+        using var acceptor = new TlsAcceptor(limits, new BusyHost(), NullLogger.Instance);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        using var client = new TcpClient();
+        await client.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
+        using var plain = new SocketLink(await listener.AcceptSocketAsync());
+        await using var tls = new SslStream(client.GetStream(), false, (_, certificate, _, _) => certificate is not null);
+
+        var accepting = acceptor.AcceptAsync(plain, plain, new IPEndPoint(IPAddress.Loopback, 1), () => false, name => TlsKey.Choose(host.Keys, name));
+        await tls.AuthenticateAsClientAsync("kvd").WaitAsync(Eventually.Promptly);
+
+        using var link = (await accepting).ShouldNotBeNull();
+    }
+
     private Task TurnOf(string host, bool isMember) =>
         _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Parse(host), 50_000), isMember, () => false);
 
     private void RunUntil(Task turn)
     {
         while (!turn.IsCompleted) _scheduler.RunOne().ShouldBeTrue();
+    }
+
+    /// <summary>Its background threads never run.</summary>
+    private sealed class BusyHost : IScheduler
+    {
+        private readonly ThreadPoolScheduler _threads = new(cause => Environment.FailFast(cause.ToString()));
+
+        public void Post(IWorkItem item) => _threads.Post(item);
+
+        public IDisposable PostAfter(long delayNs, IWorkItem item) => _threads.PostAfter(delayNs, item);
+
+        public ILane CreateLane(string name, bool inBackground) =>
+            inBackground ? new SimScheduler(1).CreateLane(name, inBackground) : _threads.CreateLane(name, inBackground);
     }
 
     private sealed class SetClock : IClock
