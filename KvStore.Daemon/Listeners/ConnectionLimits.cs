@@ -20,6 +20,7 @@ internal sealed class ConnectionLimits : IDisposable
     private readonly HashSet<IClientConnection> _evicted = [];
     private readonly FairShares _slots;
     private readonly Timer _sweep;
+    private long _admitted;
 
     public ConnectionLimits(IListenerHost host, int maxConnections, IClock clock, ILogger log)
     {
@@ -37,6 +38,9 @@ internal sealed class ConnectionLimits : IDisposable
     public HandshakeLimits Handshakes { get; }
 
     public ClientMemory Memory { get; } = new();
+
+    /// <summary>The number of clients since the start.</summary>
+    public long Admitted => Volatile.Read(ref _admitted);
 
     public long FreeSlots => MaxConnections - _slots.Taken;
 
@@ -77,6 +81,7 @@ internal sealed class ConnectionLimits : IDisposable
     /// <summary>Registers a client that holds a slot and has got the reply to its handshake. From now on it may be ticked, drained or evicted.</summary>
     public void Add(IClientConnection client)
     {
+        Interlocked.Increment(ref _admitted);
         lock (_gate) _clients.Add(client);
     }
 

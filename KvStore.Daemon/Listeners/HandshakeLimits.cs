@@ -103,6 +103,9 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         return true;
     }
 
+    /// <summary>An abandoned handshake does not count against its host, because this node has delayed it.</summary>
+    public void ExcuseTls(ulong host) => _tlsRate.Finish(host);
+
     /// <summary>Counts the encrypted connection instead of the plain one. False if the plain one has been evicted meanwhile.</summary>
     public bool TryFinishTls(IDisposable plain, IDisposable encrypted, IPEndPoint remote)
     {

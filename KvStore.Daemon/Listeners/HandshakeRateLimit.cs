@@ -4,7 +4,7 @@ namespace KvStore.Daemon.Listeners;
 /// A leaky bucket for the TLS handshakes that a host leaves unfinished. The first message of a handshake costs the caller nothing, because it can be replayed,
 /// and costs the node a millisecond or more. Finished handshakes do not count. Any thread may call it.
 /// </summary>
-internal sealed class HandshakeRateLimit
+internal sealed class HandshakeRateLimit(int burst = HandshakeRateLimit.Burst)
 {
     public const int Burst = 256;
 
@@ -23,16 +23,16 @@ internal sealed class HandshakeRateLimit
         lock (_gate)
         {
             var emptyAtNs = Math.Max(_emptyAtNs.GetValueOrDefault(host), nowNs) + EachNs;
-            if (emptyAtNs - nowNs > Burst * EachNs) return false;
+            if (emptyAtNs - nowNs > burst * EachNs) return false;
             _emptyAtNs[host] = emptyAtNs;
             return true;
         }
     }
 
-    public void Finish(ulong host)
+    public void Finish(ulong host, long count = 1)
     {
         lock (_gate)
-            if (_emptyAtNs.TryGetValue(host, out var emptyAtNs)) _emptyAtNs[host] = emptyAtNs - EachNs;
+            if (_emptyAtNs.TryGetValue(host, out var emptyAtNs)) _emptyAtNs[host] = emptyAtNs - (count * EachNs);
     }
 
     /// <summary>Forgets the hosts whose bucket is empty.</summary>

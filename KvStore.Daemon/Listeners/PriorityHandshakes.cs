@@ -9,13 +9,21 @@ namespace KvStore.Daemon.Listeners;
 /// </summary>
 internal sealed class PriorityHandshakes(IScheduler scheduler, IClock clock) : IDisposable
 {
+    public const int Burst = 2 * HandshakeLimits.MaxPending;
+
     private readonly TlsHandshakePool _pool = new(scheduler, TlsHandshakePool.DefaultThreads, inBackground: false);
 
-    /// <summary>One bucket for all hosts, in which finished handshakes count, too.</summary>
-    private readonly HandshakeRateLimit _quota = new();
+    /// <summary>One bucket for all hosts. It has room for all pending handshakes, and for some that have failed.</summary>
+    private readonly HandshakeRateLimit _quota = new(Burst);
+    private long _admitted;
 
     /// <summary>Returns the threads for one handshake, or null if the quota is used up.</summary>
-    public TlsHandshakePool? TryTake() => _quota.TryBegin(host: 0, clock.BootTimeNs) ? _pool : null;
+    /// <param name="admitted">The clients that the node has authenticated since its start. Each returns its share.</param>
+    public TlsHandshakePool? TryTake(long admitted)
+    {
+        _quota.Finish(host: 0, admitted - Interlocked.Exchange(ref _admitted, admitted));
+        return _quota.TryBegin(host: 0, clock.BootTimeNs) ? _pool : null;
+    }
 
     public void Dispose() => _pool.Dispose();
 }

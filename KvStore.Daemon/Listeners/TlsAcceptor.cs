@@ -12,6 +12,8 @@ namespace KvStore.Daemon.Listeners;
 /// <param name="log">Receives each failed handshake. The node's log limits their rate.</param>
 internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler, ILogger log) : IDisposable
 {
+    private const long LongWaitNs = 1_000_000_000;
+
     private readonly TlsHandshakePool _pool = new(scheduler, TlsHandshakePool.DefaultThreads);
     private readonly PriorityHandshakes _priority = new(scheduler, limits.Handshakes.Clock);
 
@@ -24,7 +26,9 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
     {
         var (host, isMember) = limits.Handshakes.CallerAt(remote);
         if (!limits.Handshakes.TryBeginTls(counted, host, remote.Address.ToString())) return null;
-        var pool = _priority.TryTake() ?? _pool;
+        var pool = _priority.TryTake(limits.Admitted) ?? _pool;
+        var queuedNs = (long?)null;
+        var turns = 0;
         using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
         try
         {
@@ -40,8 +44,17 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
                 remote.Address, failure.GetBaseException().Message.TrimEnd('.'), accepted);
             return null;
         }
+        finally
+        {
+            if (turns == 0 && limits.Handshakes.Clock.BootTimeNs - queuedNs > LongWaitNs) limits.Handshakes.ExcuseTls(host);
+        }
 
-        Task TurnAsync() => pool.TurnAsync(remote, isMember, isClosed);
+        async Task TurnAsync()
+        {
+            queuedNs ??= limits.Handshakes.Clock.BootTimeNs;
+            await pool.TurnAsync(remote, isMember, isClosed);
+            turns++;
+        }
     }
 
     public void Dispose()

@@ -55,11 +55,12 @@ public sealed class TlsHandshakePoolTests
     {
         var clock = new SetClock();
         using var priority = new PriorityHandshakes(_scheduler, clock);
-        Flood().ShouldBe(HandshakeRateLimit.Burst);
+        Flood().ShouldBe(PriorityHandshakes.Burst);
         clock.BootTimeNs += 1_000_000_000;
         Flood().ShouldBe(HandshakeRateLimit.PerSecond);
+        Flood(admitted: 300).ShouldBe(300, "authenticated clients do not use the quota up");
 
-        int Flood() => Enumerable.Range(0, 1_000).Count(_ => priority.TryTake() is not null);
+        int Flood(int admitted = 0) => Enumerable.Range(0, 2_000).Count(_ => priority.TryTake(admitted) is not null);
     }
 
     [Test]
