@@ -239,7 +239,11 @@ public sealed class ClusterHealth
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
         ? $"most nodes have no data or a different cluster key than {alone}, so {alone} cannot report their health"
-        : $"{OldCopies()}{MemberSummary()}; {Consequence()}{Gaps()}{Expiring()}{Moving()}{NearLimit()}";
+        : $"{OldCopies()}{CauseAndEffect()}{Gaps()}{Expiring()}{Moving()}{NearLimit()}";
+
+    /// <summary>Whether all partitions work, and the only fault of members is their replication lag.</summary>
+    internal bool HasOnlyLag => Level != HealthLevel.Critical && !CountsFormerMembers && Members.All(
+        member => member.Findings.All(finding => finding.State is <= HealthState.Balancing or HealthState.CatchingUp));
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell) && !MayLackReplicas;
@@ -283,6 +287,10 @@ public sealed class ClusterHealth
     private bool IsReleased(TopologyMember member) => member.IsAbsent
         && !Topology.Operations.Any(op => op is { IsOpen: true, Kind: OperationKind.Retire } && op.Node == member.Node)
         && !Moves.Values.Any(move => move.Voters.Contains(member.Node) || move.VotersOutgoing.Contains(member.Node));
+
+    private string CauseAndEffect() => _overloaded.Length > 0 && HasOnlyLag
+        ? $"{Consequence()}; {MemberSummary()}"
+        : $"{MemberSummary()}; {Consequence()}";
 
     private string MemberSummary()
     {

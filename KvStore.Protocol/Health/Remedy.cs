@@ -6,7 +6,7 @@ namespace KvStore.Protocol.Health;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Remedy
 {
-    internal const string Overload = "Clients write more than the cluster can store. 'kvctl top' names the heaviest ones.";
+    internal const string Overload = "Clients write more than the cluster can store. 'kvctl top --by token' names the heaviest ones.";
 
     /// <summary>
     /// The advice for a forced recovery that may have missed some nodes. Right after a start, or during an election, the cluster looks the same.

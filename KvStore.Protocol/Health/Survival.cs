@@ -94,6 +94,8 @@ internal sealed class Survival
     public bool HasZones => _members.Where(member => member.State != MemberState.Leaving)
         .Select(member => member.Zone).ToHashSet() is { Count: > 1 } zones && !zones.Contains("");
 
+    private bool HasOnlyLag { get; init; }
+
     /// <summary>What the present voters and the live nodes survive. <see cref="StopSafety"/> agrees.</summary>
     public static Survival Of(ClusterHealth cluster)
     {
@@ -104,7 +106,10 @@ internal sealed class Survival
                 .Select(member => member.Member.Node),
             partitions.Select(partition => new VoterSet(cluster.VotersOf(partition), partition)),
             cluster.TakesWrites,
-            unreported: partitions.Count(partition => !cluster.KnowsVotersOf(partition)));
+            unreported: partitions.Count(partition => !cluster.KnowsVotersOf(partition)))
+        {
+            HasOnlyLag = cluster.HasOnlyLag,
+        };
     }
 
     /// <summary>What a topology survives when all its moves have ended, without the members that are down.</summary>
@@ -149,6 +154,8 @@ internal sealed class Survival
 
     private string Predicate()
     {
+        if (_stopped > 0 && HasOnlyLag)
+            return $"no further failure without a pause in writes, until {Spoken.And(Failed.Select(member => member.Name))} have caught up.";
         var lack = $"{Partitions(_stopped)} {(_stopped == 1 ? "lacks" : "lack")} a quorum of healthy nodes";
         if (_stopped > 0) return $"no further failure, because {lack}.";
         var losses = _fatalNodes.Count == 0 ? AnyNode() : SomeNodes();

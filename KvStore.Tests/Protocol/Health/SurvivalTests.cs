@@ -11,6 +11,18 @@ namespace KvStore.Tests.Protocol.Health;
 
 internal sealed class SurvivalTests
 {
+    [Test]
+    public void Nodes_that_only_lag_are_no_lost_quorum()
+    {
+        var healthy = HealthSamples.Healthy;
+        var answers = healthy.Members.Select(member => new MemberAnswer(member.Member, member.Status! with
+        {
+            Peers = [.. member.Status.Peers.Select(view => view.Node == 3 ? view : view with { Behind = 1, BehindEntries = 3, BehindMs = 2_000 })],
+        }));
+
+        new ClusterHealth(healthy.Topology, [.. answers]).Survival.Sentence.ShouldStartWith("Survives no further failure without a pause in writes, until ");
+    }
+
     [TestCase("---", "", "the loss of any one node, but not of two nodes at once.")]
     [TestCase("-----", "", "the loss of any one node, but not of two nodes at once.")]
     [TestCase("aaa", "", "the loss of any one node, but not of two nodes at once.")]
