@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -60,6 +61,25 @@ internal sealed class AnyTwoDisksTests
 
         Hold(cluster);
         cluster.World.RunUntil(() => store.Durable.Index.Value == index, 20 * Ms).ShouldBeTrue();
+    }
+
+    [Test]
+    public void An_overload_does_not_hide_the_outcome_of_a_write_whose_reply_was_lost()
+    {
+        const int limit = 30_000;
+        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MaxNodeUncommittedBytes = limit }).Led(2_000 * Ms);
+        var primary = Hold(cluster, "wal");
+        var (other, replies) = ((primary % 3) + 1, 0);
+        cluster.Network.IsLost = (_, _, frame) => frame == PeerFrame.ForwardReply && replies++ == 0;
+        var put = cluster.Put(other, Key, new string('v', limit), id: IdempotencyId.Of(Guid.AllBitsSet));
+        cluster.World.RunUntil(() => replies == 1, 100 * Ms).ShouldBeTrue();
+
+        foreach (var isUp in (bool[])[false, true]) cluster[other].OnPeerLane(cluster[primary].Self, PeerLane.Log, isUp);
+        cluster.World.RunUntil(() => replies > 1, 400 * Ms).ShouldBeTrue();
+        cluster.SchedulerOf(primary).IsHeld = _ => false;
+
+        cluster.Await(put).Type.ShouldBe(FrameType.WriteReply);
+        replies.ShouldBeGreaterThan(2, "the second attempt was refused");
     }
 
     [Test]

@@ -81,6 +81,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 EndWithError(KvError.Overloaded, $"too many fast writes on {NodeName} wait to be applied or merged");
                 break;
             case WriteVerdict.Overloaded:
+                if (TryRepeatAfterOverload()) break;
                 EndWithError(KvError.Overloaded, "too many writes are queued", leader: Coordinator.ThisNode.LeaderOf(Partition));
                 break;
             case WriteVerdict.TooManyLeases:

@@ -238,6 +238,7 @@ internal abstract class RoutedRequest
     /// <summary>Takes the answer of the leader on another node. If it is an error, <see cref="OnAttempt"/> was called before.</summary>
     public virtual void OnAnswered(in Answer answer, ErrorReply? error)
     {
+        if (error is { IsPrimaryOverloaded: true } && TryRepeatAfterOverload()) return;
         if (error is { Outcome: Outcome.NotApplied } && _known == Outcome.Unknown) EndUnknown(error.Code, error.Message);
         else End(answer, error?.Code ?? KvError.None, error?.Outcome ?? Outcome.Applied);
     }
@@ -268,6 +269,18 @@ internal abstract class RoutedRequest
         {
             Failure.Of(cause, Coordinator.ThisNode.Log);
         }
+    }
+
+    /// <summary>
+    /// Parks a refused write if an earlier attempt may have had an effect. Only a primary can tell, and the client may
+    /// not have the id to ask with.
+    /// </summary>
+    protected bool TryRepeatAfterOverload()
+    {
+        const long spareNs = 500_000_000;
+        if (_known != Outcome.Unknown || !HasId || Forwarded || Coordinator.ThisNode.NowNs + spareNs >= DeadlineNs) return false;
+        Coordinator.WaitForPrimary(this);
+        return true;
     }
 
     /// <summary>Reads the body. Returns null if the request has ended.</summary>
