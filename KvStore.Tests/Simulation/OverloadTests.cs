@@ -44,9 +44,10 @@ internal sealed class OverloadTests
         heavy.Count(reply => reply.Type == FrameType.WriteReply).ShouldBeGreaterThan(Capacity * seconds * 8 / 10);
         var health = cluster[1].Health!;
         health.Level.ShouldBe(HealthLevel.Degraded);
-        health.Sentence.ShouldContain("are overloaded");
+        health.Sentence.Split(';')[0].ShouldContain("are overloaded");
         health.Sentence.ShouldNotContain("disk");
-        health.Advice.ShouldContain("kvctl top");
+        health.Advice.ShouldContain("kvctl top --by token");
+        health.Survival.Sentence.ShouldNotContain("lack a quorum");
 
         cluster.World.RunFor(1_500 * Ms);
         heavy.Count(reply => reply.Type != FrameType.WriteReply && reply.Error is not { Code: KvError.Overloaded, Outcome: Outcome.NotApplied }).ShouldBe(0);
@@ -72,6 +73,22 @@ internal sealed class OverloadTests
         cluster.World.RunFor(2_000 * Ms);
 
         MustBeApplied(light);
+    }
+
+    [Test]
+    public void A_long_sync_of_a_large_value_does_not_count_as_slow()
+    {
+        using var cluster = WithSyncs(2, 2, 2);
+        var terms = Terms(cluster);
+        cluster.SchedulerOf(1).IsHeld = lane => lane == "wal" && cluster[1].Wal.PendingBytes >= Limits.ValueBytes;
+
+        var replies = Send(cluster, 1, 1, Put(Limits.ValueBytes));
+        cluster.World.RunFor(3_500 * Ms);
+
+        MustBeApplied(replies);
+        cluster.Timeline.ShouldNotContain(line => line.Contains("slow fdatasync", StringComparison.Ordinal));
+        Terms(cluster).ShouldBe(terms);
+        cluster.World.RunUntil(() => cluster[1].PrimaryCount == 0, 10_000 * Ms).ShouldBeTrue("a hang is still found");
     }
 
     [Test]

@@ -48,6 +48,18 @@ internal sealed class SlowerDiskTests
     }
 
     [Test]
+    public void Primaries_stay_on_a_slow_disk_that_each_quorum_needs()
+    {
+        using var cluster = WithSyncs(2, 2, 2);
+        cluster.Crash(3);
+        cluster.World.RunFor(5_000 * Ms);
+        var led = cluster[1].PrimaryCount;
+        _ = new SimProbe(cluster, intervalMs: 100);
+
+        cluster.WithSyncs(1_000).World.RunUntil(() => cluster[1].PrimaryCount != led, 15_000 * Ms).ShouldBeFalse(cluster.Told);
+    }
+
+    [Test]
     public void A_slower_disk_takes_over_from_drained_nodes()
     {
         using var cluster = WithSyncs(40, 2, 2);

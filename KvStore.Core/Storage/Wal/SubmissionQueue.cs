@@ -26,6 +26,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
     private long _oldestSinceNs;
     private long _lastSyncEndNs;
     private long _previousSyncEndNs;
+    private int _lastSyncedBytes;
     private ulong _lastSubmitted;
     private ulong _endedSegment;
 
@@ -36,6 +37,19 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
 
     /// <summary>When the sync before the last completed one ended.</summary>
     public long PreviousSyncEndNs => Volatile.Read(ref _previousSyncEndNs);
+
+    /// <summary>The size of the oldest pending batch, and of the one before it if it has waited for that.</summary>
+    public long AwaitedBytes
+    {
+        get
+        {
+            lock (_lock)
+            {
+                var oldest = _writing ?? (_sealed.TryPeek(out var next) ? next : _gathering);
+                return oldest.Length + (_oldestSinceNs < _lastSyncEndNs ? _lastSyncedBytes : 0L);
+            }
+        }
+    }
 
     public Lsn LastSubmitted => new(Volatile.Read(ref _lastSubmitted));
 
@@ -121,6 +135,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
             _writing = null;
             (_previousSyncEndNs, _lastSyncEndNs) = (_lastSyncEndNs, clock.BootTimeNs);
             _pendingBytes -= batch.Body.Length;
+            _lastSyncedBytes = batch.Body.Length;
             if (_sealed.TryPeek(out var next)) _oldestSinceNs = next.SinceNs;
             else _oldestSinceNs = _gathering.Records > 0 ? Math.Max(1, _gathering.SinceNs) : 0;
             if (_unused.Count < KeptBatches && !batch.IsShared && batch.Capacity <= 2 * options.MaxBatchBytes + WalFormat.PageBytes) _unused.Push(batch);

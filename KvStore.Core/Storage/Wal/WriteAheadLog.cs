@@ -44,9 +44,13 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>
     /// Returns the part of <see cref="PendingSyncNs"/> that the disk's latency explains: a record waits for the sync in
-    /// progress, and then for its own.
+    /// progress, and then for its own. The time that large values need on a narrow, shared volume does not count.
     /// </summary>
-    internal long DiskWaitNs(long nowNs) => Math.Max(0, PendingSyncNs(nowNs) - QueueWaitNs);
+    internal long DiskWaitNs(long nowNs)
+    {
+        const long usualBytes = 2 << 20, nsPerByte = 250;
+        return Math.Max(0, PendingSyncNs(nowNs) - QueueWaitNs - (Math.Max(0, _queue.AwaitedBytes - usualBytes) * nsPerByte));
+    }
 
     /// <summary>The rest of <see cref="PendingSyncNs"/>. It grows when more is submitted than the disk can write.</summary>
     internal long QueueWaitNs => OldestPendingSinceNs is not 0 and var sinceNs ? Math.Max(0, _queue.PreviousSyncEndNs - sinceNs) : 0;

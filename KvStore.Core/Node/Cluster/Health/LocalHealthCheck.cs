@@ -52,7 +52,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     {
         var isPeerOverloaded = peers.Values.Any(peer => peer is { Alive: true, Report.IsOverloaded: true });
         var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
-        if (isOverloaded || log.PendingBytes > SaturatedBytes) _saturatedUntilNs = nowNs + SlowSyncUnderOverloadNs;
+        // A flush follows a large backlog, and keeps the disk busy for longer.
+        var lastsNs = (log.PendingBytes > 4 * SaturatedBytes ? 3 : 1) * SlowSyncUnderOverloadNs;
+        if (isOverloaded || log.PendingBytes > SaturatedBytes) _saturatedUntilNs = Math.Max(_saturatedUntilNs, nowNs + lastsNs);
         IsSaturated = nowNs < _saturatedUntilNs;
         ExamineLog(isOverloaded, nowNs);
 

@@ -87,6 +87,7 @@ internal sealed class LeaderBalancer(
             // The peer may have halted and just transferred leadership here. So its state counts only once it has echoed this node's claim.
             if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
+            if (QuorumNeedsSlowDisk(peer, third)) continue;
             var isFitter = FitnessOf(peer).MustReplace(localHealth.Fitness) && !IsOnlySaturated && !StaysInZone(peer, third);
             if (isFitter || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
 
@@ -162,6 +163,13 @@ internal sealed class LeaderBalancer(
         && third is { Alive: true }
         && ((localHealth.Condition | third.Condition) & ~(NodeCondition.SlowDisk | NodeCondition.SlowerDisk)) == NodeCondition.None
         && ZoneAdvantageOf(third) == 0;
+
+    /// <summary>
+    /// Whether the third replica is down, and this node's only fault is a slow disk. The peer would wait as long for a
+    /// quorum, and its election would stop the partition for several slow syncs.
+    /// </summary>
+    private bool QuorumNeedsSlowDisk(PeerState peer, PeerState? third) =>
+        localHealth.Condition == NodeCondition.SlowDisk && third is { Alive: false } && !peer.SeesAlive(third.Id);
 
     private bool TryTransfer(ReplicaStatus status, NodeCondition avoiding)
     {
