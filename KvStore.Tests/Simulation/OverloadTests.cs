@@ -92,6 +92,21 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    public void Primaries_fail_back_only_after_the_disks_have_caught_up()
+    {
+        using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
+        cluster.Kill(3);
+        cluster.World.RunFor(3_000 * Ms);
+        cluster.Restart(3);
+        cluster.World.RunFor(8_000 * Ms);
+
+        Send(cluster, 2 * Capacity, 5, Put(ValueBytes));
+
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 5_000 * Ms).ShouldBeFalse();
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBeTrue();
+    }
+
+    [Test]
     public void A_saturated_disk_does_not_count_as_slow()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);

@@ -33,7 +33,8 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private readonly List<long> _peerTimesNs = [];
     private long _slowDiskUntilNs;
     private long _starvedUntilNs;
-    private long _saturatedUntilNs;
+    private long _backlogUntilNs;
+    private long _overloadedUntilNs;
     private uint _condition;
     private (Lsn Durable, long WaitNs) _lastSeen;
 
@@ -46,6 +47,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Whether load explains long syncs: a node is overloaded, or full batches queue for this disk.</summary>
     public bool IsSaturated { get; private set; }
 
+    /// <summary>Whether full batches have queued for this disk lately. The syncs of an election would wait behind them.</summary>
+    public bool HasDiskBacklog { get; private set; }
+
     public LeaderFitness Fitness { get; private set; }
 
     public void Examine(long nowNs)
@@ -54,8 +58,10 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
         // A flush follows a large backlog, and keeps the disk busy for longer.
         var lastsNs = (log.PendingBytes > 4 * SaturatedBytes ? 3 : 1) * SlowSyncUnderOverloadNs;
-        if (isOverloaded || log.PendingBytes > SaturatedBytes) _saturatedUntilNs = Math.Max(_saturatedUntilNs, nowNs + lastsNs);
-        IsSaturated = nowNs < _saturatedUntilNs;
+        if (log.PendingBytes > SaturatedBytes) _backlogUntilNs = Math.Max(_backlogUntilNs, nowNs + lastsNs);
+        if (isOverloaded) _overloadedUntilNs = nowNs + SlowSyncUnderOverloadNs;
+        HasDiskBacklog = nowNs < _backlogUntilNs;
+        IsSaturated = HasDiskBacklog || nowNs < _overloadedUntilNs;
         ExamineLog(isOverloaded, nowNs);
 
         // If only this node is overloaded, its host may be the cause.

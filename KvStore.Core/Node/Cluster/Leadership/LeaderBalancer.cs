@@ -69,7 +69,7 @@ internal sealed class LeaderBalancer(
     public void BeginRound(long now)
     {
         _failbacksLeft = 0;
-        if (now < _nextFailbackNs) return;
+        if (now < _nextFailbackNs || localHealth.HasDiskBacklog) return;
         _nextFailbackNs = now + SecondNs;
         _failbacksLeft = FailbacksPerSecond;
     }
