@@ -8,13 +8,13 @@ public sealed class ClientExampleTests
 {
     internal const string GuideOutput = """
         hello
-        put shop/greeting = hello
-        delete shop/greeting
+        put {shop}/greeting = hello
+        delete {shop}/greeting
         Only one process is here at a time.
         User { Name = Ada, Visits = 1 }
         True
         1
-        shop/user/42
+        {shop}/user/42
         n1 is Up
         n2 is Up
         n3 is Up
@@ -33,7 +33,7 @@ public sealed class ClientExampleTests
     [Test]
     public async Task The_examples_do_what_the_manual_says()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("{shop}/1", "book");
         using var output = new StringWriter();
         var examples = new ClientExamples(output);
 
@@ -42,6 +42,6 @@ public sealed class ClientExampleTests
         await examples.UseTheClient([shop]);
 
         output.ToString().ShouldBe(GuideOutput);
-        cluster.Operate("get", "shop/{book}/stock", "shop/order/7", "shop/log", "shop/{report}/runs").Out.ShouldBe("9\npaid\nopened;\n1\n");
+        cluster.Operate("get", "{shop}/book/stock", "{shop}/order/7", "{shop}/log", "{shop}/report/runs").Out.ShouldBe("9\npaid\nopened;\n1\n");
     }
 }

@@ -21,49 +21,49 @@ internal sealed class ClientExamples(TextWriter output)
     {
         await using var kv = await KvClient.ConnectAsync(args[0]);
 
-        await kv.PutAsync("shop/greeting", "hello", new() { Ttl = TimeSpan.FromMinutes(5) });
-        Console.WriteLine(await kv.GetStringAsync("shop/greeting"));    // hello; null if the key is absent
+        await kv.PutAsync("{shop}/greeting", "hello", new() { Ttl = TimeSpan.FromMinutes(5) });
+        Console.WriteLine(await kv.GetStringAsync("{shop}/greeting"));    // hello; null if the key is absent
 
-        await foreach (var update in kv.WatchAsync("shop/greeting"))
+        await foreach (var update in kv.WatchAsync("{shop}/greeting"))
         {
-            foreach (var change in update.Events) Console.WriteLine(change);    // put shop/greeting = hello
-            if (update.Find("shop/greeting") is null) break;
-            await kv.DeleteAsync("shop/greeting");    // The next update prints: delete shop/greeting
+            foreach (var change in update.Events) Console.WriteLine(change);    // put {shop}/greeting = hello
+            if (update.Find("{shop}/greeting") is null) break;
+            await kv.DeleteAsync("{shop}/greeting");    // The next update prints: delete {shop}/greeting
         }
 
-        await using (var job = await kv.LockAsync("shop/job"))
+        await using (var job = await kv.LockAsync("{shop}/job"))
         {
             Console.WriteLine("Only one process is here at a time.");
         }
 
-        await kv.PutJsonAsync("shop/user/42", new User("Ada", 0), AppJson.Default.User);
-        await kv.UpdateJsonAsync("shop/user/42", AppJson.Default.User, user => user with { Visits = user.Visits + 1 });
-        Console.WriteLine(await kv.GetJsonAsync("shop/user/42", AppJson.Default.User));    // User { Name = Ada, Visits = 1 }
+        await kv.PutJsonAsync("{shop}/user/42", new User("Ada", 0), AppJson.Default.User);
+        await kv.UpdateJsonAsync("{shop}/user/42", AppJson.Default.User, user => user with { Visits = user.Visits + 1 });
+        Console.WriteLine(await kv.GetJsonAsync("{shop}/user/42", AppJson.Default.User));    // User { Name = Ada, Visits = 1 }
 
-        await kv.UpdateAsync("shop/log", log => (log ?? "") + "opened;");
-        Console.WriteLine(await kv.TryAddAsync("shop/jobs/7", "mine"));    // True for one caller only
-        Console.WriteLine(await kv.AddAsync("shop/visits", 1));            // the sum
+        await kv.UpdateAsync("{shop}/log", log => (log ?? "") + "opened;");
+        Console.WriteLine(await kv.TryAddAsync("{shop}/jobs/7", "mine"));    // True for one caller only
+        Console.WriteLine(await kv.AddAsync("{shop}/visits", 1));            // the sum
 
-        await foreach (var record in kv.ScanRecordsAsync("shop/user/")) Console.WriteLine(record.KeyText);
+        await foreach (var record in kv.ScanRecordsAsync("{shop}/user/")) Console.WriteLine(record.KeyText);
 
         var id = IdempotencyId.Of((ulong)DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds(), Guid.NewGuid().ToByteArray());
         try
         {
-            await kv.PutAsync("shop/order/7", "paid", new() { RequestId = id });
+            await kv.PutAsync("{shop}/order/7", "paid", new() { RequestId = id });
         }
         catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
         {
-            await kv.OutcomeAsync(id, "shop/order/7");
+            await kv.OutcomeAsync(id, "{shop}/order/7");
         }
 
-        await kv.PutAsync("shop/{book}/stock", "10");
-        var stock = await kv.GetAsync("shop/{book}/stock", ReadOptions.Quorum);
+        await kv.PutAsync("{shop}/book/stock", "10");
+        var stock = await kv.GetAsync("{shop}/book/stock", ReadOptions.Quorum);
         try
         {
             await kv.BatchAsync(
             [
-                WriteOperation.Put("shop/{book}/stock", "9", WriteCondition.IfRevision(stock.Revision)),
-                WriteOperation.Put("shop/{book}/sold/7", "Ada"),
+                WriteOperation.Put("{shop}/book/stock", "9", WriteCondition.IfRevision(stock.Revision)),
+                WriteOperation.Put("{shop}/book/sold/7", "Ada"),
             ]);
         }
         catch (KvException failure) when (failure.Code == KvError.ConditionFailed)
@@ -71,11 +71,11 @@ internal sealed class ClientExamples(TextWriter output)
             Console.WriteLine("The stock has changed. Read it again.");
         }
 
-        await using var lease = await kv.GrantAsync("shop/web/a", TimeSpan.FromSeconds(15));
-        await kv.PutAsync("shop/web/a", "10.0.0.7:8080", new() { Lease = lease.Id });
+        await using var lease = await kv.GrantAsync("{shop}/web/a", TimeSpan.FromSeconds(15));
+        await kv.PutAsync("{shop}/web/a", "10.0.0.7:8080", new() { Lease = lease.Id });
 
-        await using var held = await kv.LockAsync("shop/{report}/lock", new() { Wait = TimeSpan.FromSeconds(30) });
-        await kv.BatchAsync([held.Check, WriteOperation.Add("shop/{report}/runs", 1)], cancellation: held.Lost);
+        await using var held = await kv.LockAsync("{shop}/report/lock", new() { Wait = TimeSpan.FromSeconds(30) });
+        await kv.BatchAsync([held.Check, WriteOperation.Add("{shop}/report/runs", 1)], cancellation: held.Lost);
 
         foreach (var member in (await kv.Admin.TopologyAsync()).Members)
         {

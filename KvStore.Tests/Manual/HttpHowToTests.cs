@@ -36,7 +36,7 @@ internal sealed class HttpHowToTests
     public void StartCluster()
     {
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
-        Operate("put", "shop/1", "book");
+        Operate("put", "{shop}/1", "book");
         Run(new HowTo("secure.md")["credentials.sh"]);
     }
 
@@ -68,12 +68,12 @@ internal sealed class HttpHowToTests
         foreach (var via in Enum.GetValues<Via>())
         {
             Connect(via);
-            Operate("delete", "shop/news");
+            Operate("delete", "{shop}/news");
             File.WriteAllText(Path.Combine(_directory, file), Localized(page[file]).Replace("kvd-client", "./kvd.mjs"));
             Run(command, onScan: () =>
             {
-                Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe(replaced);
-                Operate("put", "shop/news", $"for {tool} via {via}");
+                Operate("get", "{shop}/motd", "--quorum").Out.Trim().ShouldBe(replaced);
+                Operate("put", "{shop}/news", $"for {tool} via {via}");
             }).ShouldContain($"for {tool} via {via}");
         }
     }
@@ -83,8 +83,8 @@ internal sealed class HttpHowToTests
     {
         Connect(via);
         var form = via == Via.DefaultNginx ? "?key=" : "";
-        Run($$"""{{Curl}}api -X PUT -d {{via}} "$url/keys/{{form}}shop/{db}//%2Fx" """);
-        Operate("get", "shop/{db}///x", "--quorum").Out.Trim().ShouldBe($"{via}");
+        Run($$"""{{Curl}}api -X PUT -d {{via}} "$url/keys/{{form}}{shop}/db//%2Fx" """);
+        Operate("get", "{shop}/db///x", "--quorum").Out.Trim().ShouldBe($"{via}");
     }
 
     [Test]
@@ -93,7 +93,7 @@ internal sealed class HttpHowToTests
         var failing = _page["example.sh"].Replace("motd?read=quorum", "motd?read=wrong");
         File.WriteAllText(Path.Combine(_directory, "failing.sh"), Localized(failing));
         Run("rm -f motd.etag; ! sh failing.sh").ShouldContain("the read failed");
-        Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe("hello");
+        Operate("get", "{shop}/motd", "--quorum").Out.Trim().ShouldBe("hello");
     }
 
     [Test]
@@ -101,11 +101,11 @@ internal sealed class HttpHowToTests
     {
         Connect(Via.NginxOfTheGuide);
         Run($"""
-            {Curl}key=$url/keys/shop/{string.Concat(Enumerable.Repeat("%21", 4091))}
+            {Curl}key=$url/keys/%7Bshop%7D/{string.Concat(Enumerable.Repeat("%21", 4089))}
             head -c 2000000 /dev/urandom > large
             api -X PUT --data-binary @large "$key"
             api "$key?read=quorum" | cmp - large
-            api -I "$url/keys?prefix=shop/&limit=1&keys_only"
+            api -I "$url/keys?prefix=%7Bshop%7D/&limit=1&keys_only"
             api -X DELETE "$key"
             """).ShouldMatch(@"Kvd-Cursor: \S{5000}");
     }
@@ -120,7 +120,7 @@ internal sealed class HttpHowToTests
             foreach (var via in (Via[])[Via.NginxOfTheGuide, Via.DefaultNginx])
             {
                 Connect(via);
-                await EditAsync(browser, $"shop//{via}", await File.ReadAllTextAsync($"{_directory}/shop.token"));
+                await EditAsync(browser, $"{{shop}}//{via}", await File.ReadAllTextAsync($"{_directory}/shop.token"));
                 await EditAsync(browser, $"open//{via}", token: null);
             }
         }
@@ -135,7 +135,7 @@ internal sealed class HttpHowToTests
     {
         Require("wget");
         Run("""
-            export secret=$(cut -d: -f3 shop.token | cut -d@ -f1) url=https://host1:7402/v1/keys/shop/1
+            export secret=$(cut -d: -f3 shop.token | cut -d@ -f1) url=https://host1:7402/v1/keys/%7Bshop%7D/1
             wget -qO- --ca-certificate ca.pem --user shop --password "$secret" "$url"
             SSL_CERT_FILE=ca.pem python3 -c 'import os, urllib.request as r
             basic = r.HTTPBasicAuthHandler()
@@ -169,7 +169,7 @@ internal sealed class HttpHowToTests
         Connect(via);
         var output = Run(Curl + _page["lock.sh"]);
         output.ShouldMatch(@"step 3, with the fencing token \d+\n");
-        Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "shop/report", "--quorum").ExitCode.ShouldNotBe(0, "the lock was released");
+        Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "{shop}/report", "--quorum").ExitCode.ShouldNotBe(0, "the lock was released");
     }
 
     [Test]

@@ -14,10 +14,10 @@ internal sealed class KvdKeyRing(IKvClient kv) : IXmlRepository
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
-        var scan = new ScanRequest { Prefix = "shop/key-ring/"u8.ToArray(), Consistency = ReadConsistency.Quorum };
+        var scan = new ScanRequest { Prefix = "{shop}/key-ring/"u8.ToArray(), Consistency = ReadConsistency.Quorum };
         return [.. kv.ScanRecordsAsync(scan).ToBlockingEnumerable().Select(record => XElement.Parse(record.ValueText))];
     }
 
     public void StoreElement(XElement element, string friendlyName) =>
-        kv.PutAsync($"shop/key-ring/{Guid.NewGuid()}", element.ToString()).AsTask().GetAwaiter().GetResult();
+        kv.PutAsync($"{{shop}}/key-ring/{Guid.NewGuid()}", element.ToString()).AsTask().GetAwaiter().GetResult();
 }

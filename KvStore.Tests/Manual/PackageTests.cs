@@ -59,7 +59,7 @@ internal sealed class PackageTests
     {
         var (usings, statements, types) = Examples.ProgramOf(Examples.Guide);
         var program = Build("hello", "Microsoft.NET.Sdk", "KvStore.Client", string.Join('\n', [.. usings, .. statements, .. types]));
-        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("{shop}/1", "book");
         Run(program, cluster.TokenFor("shop")).ShouldBe(ClientExampleTests.GuideOutput);
     }
 
@@ -67,9 +67,9 @@ internal sealed class PackageTests
     public async Task The_service_caches_reloads_locks_and_reports_its_health()
     {
         var program = Build("shop", "Microsoft.NET.Sdk.Web", "KvStore.Client.Hosting", Examples.Service);
-        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("{shop}/1", "book");
         File.WriteAllText(PathOf("token"), cluster.TokenFor("shop"));
-        cluster.OutputOf("put", "shop/config/Page/Title", "Books");
+        cluster.OutputOf("put", "{shop}/config/Page/Title", "Books");
         var url = $"http://127.0.0.1:{KvdBinary.FreePort()}";
         using var service = new BackgroundProcess(
             "KVCTL_ENDPOINTS=", $"KVCTL_TOKEN_FILE={PathOf("token")}", program, "--urls", url, "--contentRoot", PathOf("feed"));
@@ -77,7 +77,7 @@ internal sealed class PackageTests
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(url) };
 
         (await http.GetStringAsync("/title")).ShouldBe("Books");
-        cluster.OutputOf("put", "shop/config/Page/Title", "Bücher");
+        cluster.OutputOf("put", "{shop}/config/Page/Title", "Bücher");
         await Eventually.HoldsAsync(async () => await http.GetStringAsync("/title") == "Bücher");
         (await http.GetStringAsync("/price")).ShouldBe("12.50");
         (await http.GetStringAsync("/price")).ShouldBe("12.50 (cached)");

@@ -43,17 +43,17 @@ internal sealed class PatternTests
     public async Task One_of_concurrent_users_gets_an_email_address()
     {
         (await WinnersAsync(16, id => Patterns.RegisterAsync($"{id}", "ada@example.com"))).ShouldBe(1);
-        var user = (await Kv.ScanRecordsAsync("shop/{users}/id/").ToListAsync()).ShouldHaveSingleItem();
-        user.KeyText.ShouldBe($"shop/{{users}}/id/{await Kv.GetStringAsync("shop/{users}/email/ada@example.com")}");
+        var user = (await Kv.ScanRecordsAsync("{shop}/users/id/").ToListAsync()).ShouldHaveSingleItem();
+        user.KeyText.ShouldBe($"{{shop}}/users/id/{await Kv.GetStringAsync("{shop}/users/email/ada@example.com")}");
     }
 
     [Test]
     public async Task Stock_is_not_oversold_and_a_repeated_order_takes_nothing()
     {
-        await Kv.AddAsync("shop/{book}/stock", 21);
+        await Kv.AddAsync("{shop}/book/stock", 21);
         (await WinnersAsync(32, order => Patterns.OrderAsync("book", $"{order / 2}", 2))).ShouldBe(10);
-        (await Kv.GetStringAsync("shop/{book}/stock")).ShouldBe("1");
-        (await Kv.ScanRecordsAsync("shop/{book}/orders/").CountAsync()).ShouldBe(10);
+        (await Kv.GetStringAsync("{shop}/book/stock")).ShouldBe("1");
+        (await Kv.ScanRecordsAsync("{shop}/book/orders/").CountAsync()).ShouldBe(10);
     }
 
     [Test]
@@ -82,7 +82,7 @@ internal sealed class PatternTests
         await shutdown.CancelAsync();
         crash.SetException(new IOException());
         await Should.ThrowAsync<IOException>(failing);
-        await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
+        await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("{shop}/mail/").AnyAsync());
         await stop.CancelAsync();
         await Should.ThrowAsync<OperationCanceledException>(workers);
         done.Order().ShouldBe(jobs);
@@ -102,11 +102,11 @@ internal sealed class PatternTests
         using var stop = new CancellationTokenSource();
 
         var worker = Patterns.WorkAsync(job => job == "fine" ? Task.CompletedTask : throw new FormatException("bad job"), stop.Token);
-        await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
+        await Eventually.HoldsAsync(async () => !await Kv.ScanRecordsAsync("{shop}/mail/").AnyAsync());
         await stop.CancelAsync();
 
         await Should.ThrowAsync<OperationCanceledException>(worker);
-        var failed = await Kv.ScanRecordsAsync("shop/{mail}-failed/").ToListAsync();
+        var failed = await Kv.ScanRecordsAsync("{shop}/mail-failed/").ToListAsync();
         (failed.Count, failed[0].ValueText).ShouldBe((2, "poison"));
         failed[1].ValueText.ShouldContain("bad job");
     }
@@ -125,10 +125,10 @@ internal sealed class PatternTests
         await first.GetRequiredService<IHostedService>().StopAsync(default);
         await RunsBecomeAsync("2");
         await second.GetRequiredService<IHostedService>().StopAsync(default);
-        (await Kv.GetStringAsync("shop/{billing}/leader")).ShouldBeNull();
+        (await Kv.GetStringAsync("{shop}/billing/leader")).ShouldBeNull();
 
         Task RunsBecomeAsync(string runs) =>
-            Eventually.HoldsAsync(async () => await Kv.GetStringAsync("shop/{billing}/runs") == runs);
+            Eventually.HoldsAsync(async () => await Kv.GetStringAsync("{shop}/billing/runs") == runs);
     }
 
     [Test]
@@ -138,7 +138,7 @@ internal sealed class PatternTests
         await using var second = WithKeyRing();
         var cookie = first.GetDataProtector("cart").Protect("book");
         second.GetDataProtector("cart").Unprotect(cookie).ShouldBe("book");
-        (await Kv.ScanRecordsAsync("shop/key-ring/").CountAsync()).ShouldBe(1);
+        (await Kv.ScanRecordsAsync("{shop}/key-ring/").CountAsync()).ShouldBe(1);
 
         ServiceProvider WithKeyRing()
         {

@@ -9,19 +9,19 @@ namespace KvStore.Tests.Manual;
 internal sealed class Patterns(IKvClient kv)
 {
     public Task<bool> RegisterAsync(string id, string email) => TryBatchAsync(
-        WriteOperation.Put($"shop/{{users}}/id/{id}", email, WriteCondition.IfAbsent),
-        WriteOperation.Put($"shop/{{users}}/email/{email}", id, WriteCondition.IfAbsent));
+        WriteOperation.Put($"{{shop}}/users/id/{id}", email, WriteCondition.IfAbsent),
+        WriteOperation.Put($"{{shop}}/users/email/{email}", id, WriteCondition.IfAbsent));
 
     public Task<bool> OrderAsync(string item, string order, int count) => TryBatchAsync(
-        WriteOperation.AddWithin($"shop/{{{item}}}/stock", -count, min: 0),
-        WriteOperation.Put($"shop/{{{item}}}/orders/{order}", $"{count}", WriteCondition.IfAbsent));
+        WriteOperation.AddWithin($"{{shop}}/{item}/stock", -count, min: 0),
+        WriteOperation.Put($"{{shop}}/{item}/orders/{order}", $"{count}", WriteCondition.IfAbsent));
 
-    public async Task EnqueueAsync(string job) => await kv.PutAsync($"shop/{{mail}}/{Guid.CreateVersion7()}", job);
+    public async Task EnqueueAsync(string job) => await kv.PutAsync($"{{shop}}/mail/{Guid.CreateVersion7()}", job);
 
     public async Task WorkAsync(Func<string, Task> handle, CancellationToken stop)
     {
-        await using var lease = await kv.GrantAsync("shop/{mail}/worker", TimeSpan.FromSeconds(15), stop);
-        await foreach (var update in kv.WatchAsync("shop/{mail}/", cancellation: stop))
+        await using var lease = await kv.GrantAsync("{shop}/mail/worker", TimeSpan.FromSeconds(15), stop);
+        await foreach (var update in kv.WatchAsync("{shop}/mail/", cancellation: stop))
         {
             foreach (var job in update.Records.Values.Where(record => record.Lease == 0))
             {
@@ -38,7 +38,7 @@ internal sealed class Patterns(IKvClient kv)
                 }
                 catch (Exception failure) when (!stop.IsCancellationRequested)
                 {
-                    var failed = $"shop/{{mail}}-failed/{Guid.CreateVersion7()}";
+                    var failed = $"{{shop}}/mail-failed/{Guid.CreateVersion7()}";
                     end.Add(WriteOperation.Put(failed, job.Value));
                     end.Add(WriteOperation.Put($"{failed}/error", failure.ToString()));
                 }
@@ -49,7 +49,7 @@ internal sealed class Patterns(IKvClient kv)
     }
 
     public async Task<bool> AllowAsync(string user, int limit, TimeSpan window) =>
-        await kv.AddWithinAsync($"shop/rate/{user}", 1, max: limit, options: new() { Ttl = window }) is not null;
+        await kv.AddWithinAsync($"{{shop}}/rate/{user}", 1, max: limit, options: new() { Ttl = window }) is not null;
 
     private async Task<bool> TryBatchAsync(params WriteOperation[] operations)
     {
@@ -66,14 +66,14 @@ internal sealed class Patterns(IKvClient kv)
 }
 
 internal sealed class Billing(IKvClient kv, ILogger<Billing> logger)
-    : KvdLeaderService(kv, "shop/{billing}/leader", logger)
+    : KvdLeaderService(kv, "{shop}/billing/leader", logger)
 {
     protected override async Task LeadAsync(KvLock held, CancellationToken cancellation)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromMinutes(1));
         do
         {
-            var run = WriteOperation.Add("shop/{billing}/runs", 1);
+            var run = WriteOperation.Add("{shop}/billing/runs", 1);
             await Client.BatchAsync([held.Check, run], cancellation: cancellation);
         }
         while (await timer.WaitForNextTickAsync(cancellation));

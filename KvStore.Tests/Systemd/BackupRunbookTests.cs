@@ -30,11 +30,11 @@ internal sealed class BackupRunbookTests
         using (var cluster = new SystemdCluster())
         {
             var host = Deploy(cluster, secret);
-            host.Run("seq 100 | sed 's/.*/K&=&/' | kvctl import - --format env --prefix shop/; kvctl put shop/env/PORT 80");
-            shop = host.Run("kvctl export shop/");
+            host.Run("seq 100 | sed 's/.*/K&=&/' | kvctl import - --format env --prefix {shop}/; kvctl put {shop}/env/PORT 80");
+            shop = host.Run("kvctl export {shop}/");
             StartLoadAndBackups(host);
             UndoDeletion(host, "Restore from a backup", shop);
-            host.Run("kvctl history enable shop/");
+            host.Run("kvctl history enable {shop}/");
             UndoDeletion(host, "Roll back", shop);
 
             UpgradeRclone(host);
@@ -58,7 +58,7 @@ internal sealed class BackupRunbookTests
         first.Run(string.Join('\n', steps).Replace("sudo ", "")).ShouldContain("Consistent as of");
         first.Run($"{HostBucket.Rclone} --config {HostBucket.Config} copy vault: /tmp/again");
         first.Run("diff -r /tmp/again /var/tmp/kvd-restore");
-        first.Run("kvctl export shop/").ShouldBe(shop);
+        first.Run("kvctl export {shop}/").ShouldBe(shop);
         var numbers = first.Run("kvctl export n/ | jq -r '.key.utf8[2:]' | sort -n").Split('\n');
         numbers.ShouldBe(Enumerable.Range(1, numbers.Length).Select(number => $"{number}"));
         var missingSeconds = destroyedAt - long.Parse(first.Run($"kvctl get n/{numbers[^1]}"), CultureInfo.InvariantCulture);
@@ -133,12 +133,12 @@ internal sealed class BackupRunbookTests
     private static void UndoDeletion(SystemdHost host, string section, string shop)
     {
         var before = host.Run("date '+%F %T.%3N'");
-        host.Run("kvctl delete --prefix shop/");
-        host.Run("kvctl export shop/").ShouldBeEmpty();
+        host.Run("kvctl delete --prefix {shop}/");
+        host.Run("kvctl export {shop}/").ShouldBeEmpty();
         var runbook = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/runbooks/undo-a-mistake.md"));
         var lines = runbook.Split($"\n## {section}\n")[1].Split("\n## ")[0].Split('\n');
         foreach (var line in lines.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal)))
             host.Run(line.Replace("sudo ", "").Replace("14:31", $"'{before}'"));
-        host.Run("kvctl export shop/").ShouldBe(shop);
+        host.Run("kvctl export {shop}/").ShouldBe(shop);
     }
 }

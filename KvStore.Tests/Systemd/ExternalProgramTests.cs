@@ -68,7 +68,7 @@ internal sealed class ExternalProgramTests
         PrepareTracing();
         _cluster.Bootstrap(Client.Run("kvctl cluster new-secret"), Settings);
         SaveCredentials(new HowTo("secure.md")["credentials.sh"], "/srv/shop", "www-data");
-        Hosts[0].Run("kvctl put shop/1 book; kvctl put shop/news first");
+        Hosts[0].Run("kvctl put {shop}/1 book; kvctl put {shop}/news first");
         HostCertificate.Issue("kv.example.com", Client, "/etc/nginx/kvd", Client);
 
         // The S3 server has port 443 of the loopback address.
@@ -136,16 +136,16 @@ internal sealed class ExternalProgramTests
     public void An_HTTP_client_reaches_the_nodes_and_nginx(string page, string program, string file, string authority)
     {
         foreach (var name in (string[])["kvd.py", "kvd.mjs"])
-            Client.Install($"/srv/shop/{name}", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
+            Client.Install($"/srv/{shop}/name", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
         var direct = new HowTo(page)[file].Replace("kvd-client", "./kvd.mjs").Replace("wait=30s", "wait=100ms");
         direct.ShouldContain(authority);
         var proxied = Hosts.Aggregate(direct, (text, host) => text.Replace($"{host.Name}:7402", "kv.example.com"));
         foreach (var example in (string[])[direct, proxied.Replace(authority, "")])
         {
-            Hosts[0].Run("kvctl put shop/motd stale");
-            Client.Install($"/srv/shop/{file}", example);
+            Hosts[0].Run("kvctl put {shop}/motd stale");
+            Client.Install($"/srv/{shop}/file", example);
             Client.Run($"cd /srv/shop; {AsUser} {program} {file}").ShouldContain("book");
-            Hosts[0].Run("kvctl get shop/motd --quorum").ShouldBeOneOf("welcome", "hello again");
+            Hosts[0].Run("kvctl get {shop}/motd --quorum").ShouldBeOneOf("welcome", "hello again");
         }
     }
 
@@ -261,7 +261,7 @@ internal sealed class ExternalProgramTests
         Client.Run($"""
             cd /srv/shop
             curl -fsS --cacert ca.pem -H "Authorization: Bearer $(cat shop.token)" -X PUT -d v \
-              -H 'traceparent: 00-{trace}-00f067aa0ba902b7-01' https://{node.Name}:7402/v1/keys/shop/traced
+              -H 'traceparent: 00-{trace}-00f067aa0ba902b7-01' https://{node.Name}:7402/v1/keys/%7Bshop%7D/traced
             """);
         return trace;
     }

@@ -18,7 +18,7 @@ internal sealed partial class HowTo(string page)
         var token = Token().Matches(_text).Single();
         return new HowTo("secure.md")["credentials.sh"]
             .Replace("shop.token", $"{token.Groups["name"].Value}.token")
-            .Replace("token create shop --prefix shop/", token.Groups["command"].Value);
+            .Replace("token create shop --prefix {shop}/", token.Groups["command"].Value);
     }
 
     [GeneratedRegex(@"#save-the-ca-and-a-token\), with `(?<command>token create (?<name>\S+)[^`]*)`")]

@@ -21,7 +21,7 @@ internal sealed class DuCommand : CtlCommand
     private readonly Option<long?> _limit =
         Parameters.Number("--limit", "N", $"list the N largest folders (default: {SizeSurvey.DefaultFolders})", 1, SizeSurvey.MaxFolders);
 
-    public DuCommand() : base("du", "show the largest folders and keys", "kvctl du shop/")
+    public DuCommand() : base("du", "show the largest folders and keys", "kvctl du {shop}/")
     {
         Arguments.Add(_prefix);
         AddOptions(_limit, _separator, _keyBase64);

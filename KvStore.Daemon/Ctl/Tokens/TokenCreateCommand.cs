@@ -24,7 +24,7 @@ internal sealed class TokenCreateCommand : AdminCommand
         "--secret-file", "FILE", "derive the token's secret from NAME and this file, such as the output of 'kvctl cluster new-secret', instead of drawing it");
     private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "succeed without a change if the token exists as asked");
 
-    public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix shop/")
+    public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix {shop}/")
     {
         Arguments.Add(_name);
         _role.CompletionSources.Clear();

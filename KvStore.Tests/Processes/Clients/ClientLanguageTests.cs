@@ -85,7 +85,7 @@ internal sealed class ClientLanguageTests
     [Test]
     public void The_Python_examples_of_the_patterns_and_of_the_reference_work()
     {
-        using var program = Run("python3", "examples", "shop/", _cluster.ApiPorts[0]);
+        using var program = Run("python3", "examples", "{shop}/", _cluster.ApiPorts[0]);
         OutputOf(program);
     }
 

@@ -88,7 +88,7 @@ internal sealed class ClientPackageTests
     [TestCase("node example.mjs")]
     public void The_first_program_runs(string command)
     {
-        Operate("put", "shop/news", "the end");
+        Operate("put", "{shop}/news", "the end");
         var output = Run(command);
         output.ShouldStartWith("9\n");
         output.ShouldContain("hello again");
@@ -115,8 +115,8 @@ internal sealed class ClientPackageTests
         kv = kvd.Client(["https://localhost:{{_cluster.ApiPorts[0]}}"], open("shop.token").read(), "ca.pem")
         operations.apply_typed(kv)
         withdraw = examples.examples_of("reference/clients.md", kv).withdraw
-        kv.put("shop/{bank}/ada", "10")
-        print(*(withdraw(kv.get("shop/{bank}/ada"), 7) for _ in range(2)))
+        kv.put("{shop}/bank/ada", "10")
+        print(*(withdraw(kv.get("{shop}/bank/ada"), 7) for _ in range(2)))
         END
         """).ShouldBe("True False\n");
 
@@ -129,7 +129,7 @@ internal sealed class ClientPackageTests
             import kvd = require("kvd-client");
             const options = { token: readFileSync("shop.token", "utf8"), ca: readFileSync("ca.pem") };
             const kv = new kvd.Client(["https://localhost:{{_cluster.ApiPorts[0]}}"], options);
-            kv.lock("shop/common", () => console.log(...Object.keys(kvd).sort()));
+            kv.lock("{shop}/common", () => console.log(...Object.keys(kvd).sort()));
             """);
         Run("""
             tsc --strict --module node16 --target es2022 common.cts
@@ -152,7 +152,7 @@ internal sealed class ClientPackageTests
     private async Task<double> SecondsToStopAsync(bool isPython, Outage outage)
     {
         Heal();
-        Operate("delete", "shop/{billing}/leader");
+        Operate("delete", "{shop}/billing/leader");
         var title = $"{Guid.NewGuid()}";
         int[] ports = [KvdBinary.FreePort(), KvdBinary.FreePort()];
         using var leader = Start(ports[0]).Prints("leading");
@@ -160,12 +160,12 @@ internal sealed class ClientPackageTests
         if (outage == Outage.None)
         {
             // A value that is not text must not end the watch for good.
-            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put shop/config/title -");
+            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put {shop}/config/title -");
             leader.Prints(isPython ? "UnicodeDecodeError" : "TypeError");
-            Operate("delete", "shop/config/title");
+            Operate("delete", "{shop}/config/title");
         }
 
-        Operate("put", "shop/config/title", title);
+        Operate("put", "{shop}/config/title", title);
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         foreach (var (service, port) in ((BackgroundProcess[])[leader, waiter]).Zip(ports))
         {
@@ -181,7 +181,7 @@ internal sealed class ClientPackageTests
         }
 
         var seconds = Math.Max(SecondsToStop(waiter), SecondsToStop(leader));
-        if (outage == Outage.None) Operate("scan", "shop/{billing}/leader").Out.ShouldBeEmpty("the leader has released its lock");
+        if (outage == Outage.None) Operate("scan", "{shop}/billing/leader").Out.ShouldBeEmpty("the leader has released its lock");
         return seconds;
 
         BackgroundProcess Start(int port) => new("sh", "-c",

@@ -60,7 +60,7 @@ internal sealed class WorkQueueTests
             else
             {
                 // The claims of the killed workers last for 15 s, and a new primary may add as much.
-                await Eventually.HoldsAsync(async () => !await kv.ScanRecordsAsync("shop/{mail}/").AnyAsync());
+                await Eventually.HoldsAsync(async () => !await kv.ScanRecordsAsync("{shop}/mail/").AnyAsync());
             }
 
             // Without its connections, the C# worker cannot revoke its lease either.
@@ -73,7 +73,7 @@ internal sealed class WorkQueueTests
         Lines.Where(line => !line.StartsWith("done ", StringComparison.Ordinal)).ShouldBeEmpty();
         Lines.Select(line => int.Parse(line[5..], CultureInfo.InvariantCulture)).Distinct().Order().ShouldBe(Enumerable.Range(0, Jobs));
         _workers.Select(worker => worker.Error).ShouldAllBe(error => error.Length == 0);
-        (await kv.ScanRecordsAsync("shop/{mail}-failed/").AnyAsync()).ShouldBeFalse();
+        (await kv.ScanRecordsAsync("{shop}/mail-failed/").AnyAsync()).ShouldBeFalse();
         TestContext.Out.WriteLine($"{Lines.Count} runs of {Jobs} jobs, {_lines.Count} of them in C#");
     }
 

@@ -5,14 +5,14 @@ import kvd
 
 def apply_typed(kv: kvd.Client) -> None:
     writes: list[kvd.Operation] = [
-        {"op": "check", "key": "shop/{typed}/none", "if_absent": True},
-        {"op": "put", "key": "shop/{typed}/gone", "value": b"", "ttl": "5m"},
-        kvd.Put(op="put", key="shop/{typed}/sum", value="1", ttl=600),
-        kvd.Add(op="add", key="shop/{typed}/sum", value=2, min=0, max=3),
-        kvd.Delete(op="delete", key="shop/{typed}/gone"),
+        {"op": "check", "key": "{shop}/typed/none", "if_absent": True},
+        {"op": "put", "key": "{shop}/typed/gone", "value": b"", "ttl": "5m"},
+        kvd.Put(op="put", key="{shop}/typed/sum", value="1", ttl=600),
+        kvd.Add(op="add", key="{shop}/typed/sum", value=2, min=0, max=3),
+        kvd.Delete(op="delete", key="{shop}/typed/gone"),
     ]
     assert kv.batch(writes)
-    [record] = kv.scan("shop/{typed}/")
+    [record] = kv.scan("{shop}/typed/")
     assert record.text == "3"
     assert not kv.batch([record.check, kvd.Check(op="check", key=record.key, if_absent=True)])
 

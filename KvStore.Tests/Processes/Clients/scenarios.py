@@ -283,7 +283,7 @@ def examples():
     patterns = examples_of("how-to/patterns.md", kv)
     with ThreadPoolExecutor(16) as pool:
         assert sum(pool.map(lambda user: patterns.register(str(user), "ada@example.com"), range(16))) == 1
-        kv.add("shop/{book}/stock", 21)
+        kv.add("{shop}/book/stock", 21)
         assert sum(pool.map(lambda order: patterns.order("book", order // 2, 2), range(32))) == 10
         assert sum(pool.map(lambda _: patterns.allow("ada", 5, 3600), range(16))) == 5
 
@@ -291,8 +291,8 @@ def examples():
         for job in "poison", "1":
             patterns.enqueue(job)
         worker = pool.submit(patterns.work, lambda job: done.append(int(job)))
-        assert {} in kv.watch("shop/{mail}/")
-        failed = [record.text for record in kv.scan("shop/{mail}-failed/")]
+        assert {} in kv.watch("{shop}/mail/")
+        failed = [record.text for record in kv.scan("{shop}/mail-failed/")]
         assert done == [1] and failed[0] == "poison" and "ValueError" in failed[1]
         kv.close()
         worker.result()
@@ -300,16 +300,16 @@ def examples():
     for _ in range(2):
         threading.Thread(target=patterns.lead, daemon=True).start()
     for runs in "1", "2":
-        until(lambda: (record := kv.get("shop/{billing}/runs")) and record.text == runs)
+        until(lambda: (record := kv.get("{shop}/billing/runs")) and record.text == runs)
         if runs == "1":
-            kv.delete("shop/{billing}/leader")
+            kv.delete("{shop}/billing/leader")
 
     reference = examples_of("reference/clients.md", kv)
     for name in "ada", "bob":
-        kv.put("shop/{bank}/" + name, "10")
-    assert reference.move(3) and [record.text for record in kv.scan("shop/{bank}/")] == ["7", "13"]
-    reference.announce(lambda: done.append(kv.get("shop/web/a").text))
-    assert done[-1] == "10.0.0.7:8080" and kv.get("shop/web/a") is None
+        kv.put("{shop}/bank/" + name, "10")
+    assert reference.move(3) and [record.text for record in kv.scan("{shop}/bank/")] == ["7", "13"]
+    reference.announce(lambda: done.append(kv.get("{shop}/web/a").text))
+    assert done[-1] == "10.0.0.7:8080" and kv.get("{shop}/web/a") is None
 
 
 def outage():

@@ -20,7 +20,7 @@ async function handle(job) {
 }
 
 async function work(lease) {
-  for await (const records of kv.watch("shop/{mail}/")) {
+  for await (const records of kv.watch("{shop}/mail/")) {
     for (const job of records.values()) {
       const claim = `${job.key}/claim`;
       const put = { op: "put", key: claim, value: "", if_absent: true, lease: lease.id };
@@ -32,7 +32,7 @@ async function work(lease) {
 }
 
 for (;;) {
-  await kv.grant("shop/{mail}/worker", work).catch(error => {
+  await kv.grant("{shop}/mail/worker", work).catch(error => {
     if (!(error instanceof KvdError)) throw error;
   });
 }
