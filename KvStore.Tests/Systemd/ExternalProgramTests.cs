@@ -136,14 +136,14 @@ internal sealed class ExternalProgramTests
     public void An_HTTP_client_reaches_the_nodes_and_nginx(string page, string program, string file, string authority)
     {
         foreach (var name in (string[])["kvd.py", "kvd.mjs"])
-            Client.Install($"/srv/{shop}/name", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
+            Client.Install($"/srv/shop/{name}", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
         var direct = new HowTo(page)[file].Replace("kvd-client", "./kvd.mjs").Replace("wait=30s", "wait=100ms");
         direct.ShouldContain(authority);
         var proxied = Hosts.Aggregate(direct, (text, host) => text.Replace($"{host.Name}:7402", "kv.example.com"));
         foreach (var example in (string[])[direct, proxied.Replace(authority, "")])
         {
             Hosts[0].Run("kvctl put {shop}/motd stale");
-            Client.Install($"/srv/{shop}/file", example);
+            Client.Install($"/srv/shop/{file}", example);
             Client.Run($"cd /srv/shop; {AsUser} {program} {file}").ShouldContain("book");
             Hosts[0].Run("kvctl get {shop}/motd --quorum").ShouldBeOneOf("welcome", "hello again");
         }

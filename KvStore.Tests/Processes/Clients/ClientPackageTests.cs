@@ -160,7 +160,7 @@ internal sealed class ClientPackageTests
         if (outage == Outage.None)
         {
             // A value that is not text must not end the watch for good.
-            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put {shop}/config/title -");
+            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put {{shop}}/config/title -");
             leader.Prints(isPython ? "UnicodeDecodeError" : "TypeError");
             Operate("delete", "{shop}/config/title");
         }
