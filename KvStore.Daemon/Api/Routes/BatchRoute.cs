@@ -81,13 +81,15 @@ internal static class BatchRoute
         }
     }
 
-    /// <summary>The node checks this too, but its message names a flag of kvctl.</summary>
+    /// <summary>The node checks this too, but its message offers an option that the Python and Node clients lack.</summary>
     private static void RequireOnePartition(ApiRequest request, WriteOperation[] operations)
     {
         var topology = request.Calls.Topology;
-        if (operations.Select(operation => topology.PartitionOf(operation.Key.Span)).Distinct().Count() == 1) return;
+        var partition = topology.PartitionOf(operations[0].Key.Span);
+        var other = Array.FindIndex(operations, operation => topology.PartitionOf(operation.Key.Span) != partition);
+        if (other < 0) return;
         throw ApiErrors.Invalid(
-            "the keys lie in several partitions, and a batch is atomic only within one",
-            "give them a common {hash tag}, or let each partition have its own outcome with per_partition=true");
+            CrossPartitionBatch.Message(operations[0].Key.Span, operations[other].Key.Span),
+            "the braces are part of the key, so the token's prefix needs them too. 'kvctl copy' copies records to a new prefix");
     }
 }

@@ -184,7 +184,7 @@ internal sealed class ApiDataTests
         (await _api.SendAsync("GET /v1/keys/%7Bb%7D1")).Expect(404);
         (await BatchAsync("", [put, """{"op":"add","key":"{b}2","value":7}"""], 200)).Lines[1].GetProperty("sum").GetString().ShouldBe("7");
         string[] spread = [.. Enumerable.Range(0, 20).Select(i => $$"""{"op":"delete","key":"spread{{i}}"}"""), check.Replace("{b}2", "none")];
-        (await BatchAsync("", spread, 400))["advice"].ShouldContain("per_partition=true");
+        (await BatchAsync("", spread, 400))["message"].ShouldContain("one hash tag, as in '{");
         (await BatchAsync("?per_partition=true", spread, 207)).Lines.Select(line => line.GetProperty("ok").GetBoolean()).Distinct().Count().ShouldBe(2);
         await BatchAsync("", Enumerable.Repeat(put, Limits.BatchOperations + 1), 413);
     }

@@ -59,8 +59,7 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
         {
             if (topology.PartitionOf(operation.Key) != partition)
                 return new RequestFault(KvError.InvalidRequest,
-                    "the keys lie in several partitions, and a batch is atomic only within one: "
-                    + "give them a common {hash tag}, or ask for an outcome per partition", position);
+                    $"{CrossPartitionBatch.Message(_view.First.Key, operation.Key)}, or ask for an outcome per partition", position);
             position++;
         }
 
