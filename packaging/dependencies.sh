@@ -133,6 +133,7 @@ need_slow_test_tools() {
   for tool in hatchling pip fastapi uvicorn gevent; do need_or_skip need_python_module "$tool"; done
   [[ -d /usr/share/ca-certificates/mozilla ]] || need_or_skip apt_install ca-certificates
   need_or_skip need dnsmasq --no-install-recommends dnsmasq-base
+  need_or_skip need go --no-install-recommends golang-go
   need_or_skip need adduser adduser
   need_or_skip need npm --no-install-recommends npm
   need_or_skip need lintian --no-install-recommends lintian

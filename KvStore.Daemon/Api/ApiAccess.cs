@@ -52,11 +52,12 @@ internal sealed class ApiAccess(IListenerHost host, ILogger log)
     {
         var field = exchange.Header("Authorization");
         if (connection.LoginOf(field)?.Principal is { } known) return known;
+        if (connection.HasFixedLogin)
+            throw ApiErrors.Invalid("this connection has shown its token before its first request", "leave out the Authorization header");
         var secret = field is null ? [] : ParseSecret(field);
         var login = Login.Authenticate(host, connection.Origin, secret, key: null, log, out var failure, connection.IsPrivate);
         if (login?.Principal is not { } principal) throw Refusal(failure);
-        return connection.TryAdmit(login, field) ? principal
-            : throw new KvException(KvError.Overloaded, "this node has as many clients as network.max_connections allows");
+        return connection.TryAdmit(login, field) ? principal : throw ApiErrors.NoSlot();
     }
 
     private static KvException Refusal(LoginFailure failure) => failure switch

@@ -33,6 +33,9 @@ internal sealed class ApiConnection : ClientConnection
 
     public EventLoop Loop => Link.Loop;
 
+    /// <summary>Whether the secret came before the first request, as on the data port.</summary>
+    public bool HasFixedLogin { get; init; }
+
     /// <summary>The memory of the current request.</summary>
     public MemoryReservation Reservation { get; }
 

@@ -33,6 +33,8 @@ internal static class ApiErrors
 
     public static KvException NoMemory() => new(KvError.Overloaded, "requests and responses of the client's host take too much of this node's memory");
 
+    public static KvException NoSlot() => new(KvError.Overloaded, "this node has as many clients as network.max_connections allows");
+
     public static KvException Closing() => new(KvError.ShuttingDown, "the node has cancelled the wait, because the connection is closing");
 
     public static string WhereTheKeyGoes(string path) => $"the key follows a slash: {path}/KEY, or {path}/?key=KEY";

@@ -21,7 +21,7 @@ namespace KvStore.Daemon.Api;
 /// </remarks>
 /// <param name="publicPages">The pages that need no token, because they say nothing about the cluster or its data.</param>
 internal sealed class ApiHandler(
-    ApiContext node, ApiAccess access, AnonymousAccess anonymous, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
+    ApiContext node, ApiAccess access, AnonymousAccess anonymous, HttpPages? pages, IReadOnlySet<string> publicPages, ILogger log)
 {
     private readonly PipelineAdmission _admission = new(node);
 
@@ -36,6 +36,8 @@ internal sealed class ApiHandler(
 
             // The response to a write is sent in any case, because it must not become a refusal.
             if (!connection.Reservation.TryAdd(response.Body.Length) && !IsWrite(exchange)) response = Failure(exchange, ApiErrors.NoMemory());
+            if (connection.HasSlot && exchange.Header("Idempotency-Key") is not null && node.TimeMs is > 0 and var nowMs)
+                response = response with { Headers = [.. response.Headers, ("Kvd-Time", $"{nowMs}")] };
             connection.OnSending();
 
             // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.
@@ -65,7 +67,8 @@ internal sealed class ApiHandler(
             if (!(route?.IsPublic ?? publicPages.Contains(path))) principal = access.Authenticate(exchange, connection);
             if (await anonymous.RefusalOfAsync(exchange, connection, principal, path) is var (status, message))
                 return Failure(exchange, new KvException(KvError.Unauthorized, message), status: status);
-            if (route is null) return path.StartsWith(RouteTable.Root, StringComparison.Ordinal) ? NoRoute(exchange, path) : await PageAsync(exchange, path);
+            if (route is null && (pages is null || path.StartsWith(RouteTable.Root, StringComparison.Ordinal))) return NoRoute(exchange, path);
+            if (route is null) return await PageAsync(exchange, path);
             if (PipelineAdmission.Covers(route))
             {
                 isAdmitted = _admission.TryBegin(connection, exchange.ContentLength ?? 0);
@@ -104,7 +107,7 @@ internal sealed class ApiHandler(
     private async ValueTask<HttpResponse> PageAsync(HttpExchange exchange, string path)
     {
         await node.Worker.SwitchTo(exchange.Feature<ApiConnection>().Host);
-        return pages.Respond(exchange.Method, path);
+        return pages!.Respond(exchange.Method, path);
     }
 
     private HttpResponse NoRoute(HttpExchange exchange, string path)

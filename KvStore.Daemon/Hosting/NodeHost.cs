@@ -7,6 +7,7 @@ using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Api;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
@@ -64,6 +65,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private Listener? _listener;
     private HttpEndpoint? _http;
     private HttpListeners? _listeners;
+    private DataPortApi? _dataPortApi;
     private long _readyMs;
     private long _accessRefusals;
     private long _framesReceived;
@@ -171,8 +173,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         lock (_opening)
         {
             _limits = new ConnectionLimits(this, connections, _clock, _log) { AllowsTls12 = _config.AllowsTls12 };
+            _dataPortApi = new DataPortApi(this, _limits, _clock, new ThreadPoolScheduler(_fatal), _log);
             _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
-                new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
+                new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log, _dataPortApi));
             _listeners = new HttpListeners(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);
         }
 
@@ -329,6 +332,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _listeners?.StopAccepting();
         _limits?.Dispose();
         _listeners?.Dispose();
+        _dataPortApi?.Dispose();
         _listener?.Dispose();
         Lifecycle.Dispose();
         _loops.Dispose();

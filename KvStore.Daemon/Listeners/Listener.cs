@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Core.Io;
+using KvStore.Core.Io.Loops;
 using KvStore.Daemon.Framing;
 using KvStore.Daemon.Listeners.Legacy;
 using KvStore.Daemon.Listeners.Native;
@@ -45,13 +46,16 @@ internal sealed class Listener : IDisposable
     private readonly LargeFrames _large;
     private readonly TlsAcceptor _tls;
     private readonly HelloHandler _hellos;
+    private readonly IAlpnService? _http;
 
     /// <param name="localSocket">The path of the local socket.</param>
     /// <param name="scheduler">Creates the threads for large frames and for TLS handshakes.</param>
     /// <param name="loops">Serve the connections.</param>
     public Listener(
-        IPEndPoint address, string localSocket, IListenerHost host, ConnectionLimits limits, IClock clock, IScheduler scheduler, EventLoops loops, ILogger log)
+        IPEndPoint address, string localSocket, IListenerHost host, ConnectionLimits limits, IClock clock, IScheduler scheduler, EventLoops loops, ILogger log,
+        IAlpnService? http = null)
     {
+        _http = http;
         (_host, _handshakes, _clock, _loops, _log) = (host, limits.Handshakes, clock, loops, log);
         var port = Binding.Open(address, backlog: 4096);
         try
@@ -151,8 +155,23 @@ internal sealed class Listener : IDisposable
     {
         var remote = connection.Remote!;
         var link = await _tls.AcceptAsync(
-            plain, connection, remote, () => connection.IsClosed, name => TlsKey.Choose(_host.Keys, name));
+            plain, connection, remote, () => connection.IsClosed, name => TlsKey.Choose(_host.Keys, name), _http?.Protocol);
         if (link is null) return;
+        if (link.ApplicationProtocol == _http?.Protocol)
+        {
+            try
+            {
+                if (_handshakes.TryFinishTls(connection, plain, remote)) await _http.ServeAsync(link, (LoopLink)plain, remote);
+            }
+            finally
+            {
+                _handshakes.End(plain);
+                link.Dispose();
+            }
+
+            return;
+        }
+
         var encrypted = new FrameConnection(link, remote) { MostPendingBytes = MaxClientPendingBytes };
         if (_handshakes.TryFinishTls(connection, encrypted, remote)) await ServeAsync(encrypted, link);
         else encrypted.Dispose();

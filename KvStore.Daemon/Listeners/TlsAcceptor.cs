@@ -22,7 +22,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
     /// <param name="choose">Returns the options and the key for a server name.</param>
     public async Task<TlsLink?> AcceptAsync(
         ILink plain, IDisposable counted, IPEndPoint remote, Func<bool> isClosed,
-        Func<string, (SslServerAuthenticationOptions, KeyPin)> choose)
+        Func<string, (SslServerAuthenticationOptions, KeyPin)> choose, SslApplicationProtocol? protocol = null)
     {
         var (host, isMember) = limits.Handshakes.CallerAt(remote);
         if (!limits.Handshakes.TryBeginTls(counted, host, remote.Address.ToString())) return null;
@@ -32,7 +32,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
         try
         {
-            return await TlsLink.AnswerAsync(plain, choose, limits.AllowsTls12, TurnAsync, timeout.Token);
+            return await TlsLink.AnswerAsync(plain, choose, limits.AllowsTls12, TurnAsync, timeout.Token, protocol);
         }
         catch (AuthenticationException failure)
         {

@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Net.Security;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>Finds out whether a caller offers TLS 1.3. The runtime reports only the older version fields.</summary>
+/// <summary>Finds out whether a caller offers TLS 1.3, or an ALPN name. The runtime reports neither before its handshake.</summary>
 internal static class ClientHello
 {
     private const int RecordHeadBytes = 5;
@@ -12,28 +13,55 @@ internal static class ClientHello
     /// <summary>The heads of record and message, a version, and 32 random bytes (RFC 8446, section 4.1.2).</summary>
     private const int FixedBytes = RecordHeadBytes + 4 + 2 + 32;
 
+    private const byte ApplicationProtocols = 16;
     private const byte SupportedVersions = 43;
 
     /// <summary>Waits for the first record, and consumes nothing.</summary>
-    public static async Task<bool> OffersTls13Async(PipeReader input, CancellationToken cancellation)
+    public static Task<bool> OffersTls13Async(PipeReader input, CancellationToken cancellation) =>
+        AskAsync(input, received => OffersTls13(received), cancellation);
+
+    /// <inheritdoc cref="OffersTls13Async"/>
+    public static Task<bool> OffersAsync(PipeReader input, SslApplicationProtocol protocol, CancellationToken cancellation) =>
+        AskAsync(input, received => Offers(received, protocol), cancellation);
+
+    /// <summary>Returns null if the first record is incomplete. OpenSSL decides whether it is valid.</summary>
+    internal static bool? OffersTls13(in ReadOnlySequence<byte> received)
+    {
+        if (!TryFindExtension(received, SupportedVersions, out var content)) return null;
+        for (var versions = TakeVector(ref content, 1); versions.Length >= 2; versions = versions[2..])
+            if (versions is [3, 4, ..]) return true;
+        return false;
+    }
+
+    /// <inheritdoc cref="OffersTls13"/>
+    internal static bool? Offers(in ReadOnlySequence<byte> received, SslApplicationProtocol protocol)
+    {
+        if (!TryFindExtension(received, ApplicationProtocols, out var content)) return null;
+        for (var names = TakeVector(ref content, 2); !names.IsEmpty;)
+            if (TakeVector(ref names, 1).SequenceEqual(protocol.Protocol.Span)) return true;
+        return false;
+    }
+
+    private static async Task<bool> AskAsync(PipeReader input, Func<ReadOnlySequence<byte>, bool?> ask, CancellationToken cancellation)
     {
         while (true)
         {
             var read = await input.ReadAsync(cancellation).ConfigureAwait(false);
-            var offers = OffersTls13(read.Buffer) ?? (read.IsCompleted || read.IsCanceled ? false : (bool?)null);
+            var offers = ask(read.Buffer) ?? (read.IsCompleted || read.IsCanceled ? false : (bool?)null);
             input.AdvanceTo(read.Buffer.Start, offers is null ? read.Buffer.End : read.Buffer.Start);
             if (offers is { } known) return known;
         }
     }
 
-    /// <summary>Returns null if the first record is incomplete. OpenSSL decides whether it is valid.</summary>
-    internal static bool? OffersTls13(in ReadOnlySequence<byte> received)
+    /// <summary>Returns false if the first record is incomplete. An absent extension has no content.</summary>
+    private static bool TryFindExtension(scoped in ReadOnlySequence<byte> received, byte type, out ReadOnlySpan<byte> found)
     {
-        if (received.Length < RecordHeadBytes) return null;
+        found = [];
+        if (received.Length < RecordHeadBytes) return false;
         var head = new SequenceReader<byte>(received.Slice(RecordHeadBytes - sizeof(short)));
         head.TryReadBigEndian(out short length);
-        if (length is < FixedBytes or > MaxRecordBytes) return false;
-        if (received.Length < RecordHeadBytes + length) return null;
+        if (length is < FixedBytes or > MaxRecordBytes) return true;
+        if (received.Length < RecordHeadBytes + length) return false;
         ReadOnlySpan<byte> rest = received.Slice(0, RecordHeadBytes + length).Slice(FixedBytes).ToArray();
 
         // The session id, the cipher suites and the compression methods come before the extensions.
@@ -43,12 +71,10 @@ internal static class ClientHello
         {
             extensions = extensions[2..];
             var content = TakeVector(ref extensions, 2);
-            if ((high, low) != (0, SupportedVersions)) continue;
-            for (var versions = TakeVector(ref content, 1); versions.Length >= 2; versions = versions[2..])
-                if (versions is [3, 4, ..]) return true;
+            if ((high, low) == (0, type)) found = content;
         }
 
-        return false;
+        return true;
     }
 
     /// <summary>Takes a length, and as many of its bytes as there are.</summary>

@@ -33,6 +33,8 @@ public sealed class TlsLink : ILink
 
     internal bool IsTls12 => _tls.SslProtocol == SslProtocols.Tls12;
 
+    internal SslApplicationProtocol ApplicationProtocol => _tls.NegotiatedApplicationProtocol;
+
     public PipeReader Input => _reader;
 
     public long BytesSent => Volatile.Read(ref _bytesSent);
@@ -57,10 +59,12 @@ public sealed class TlsLink : ILink
     /// Gets the server name, and returns the options and <see cref="Key"/>. It runs on the thread of the handshake,
     /// because issuing a certificate takes milliseconds.
     /// </param>
+    /// <param name="protocol">It is selected if the caller offers it. A caller with other ALPN names is not refused.</param>
     internal static async Task<TlsLink> AnswerAsync(
         ILink below, Func<string, (SslServerAuthenticationOptions, KeyPin)> choose, bool allowsTls12,
-        Func<Task>? takeTurn, CancellationToken cancellation)
+        Func<Task>? takeTurn, CancellationToken cancellation, SslApplicationProtocol? protocol = null)
     {
+        var isOffered = protocol is { } name && await ClientHello.OffersAsync(below.Input, name, cancellation).ConfigureAwait(false);
         var shown = default(KeyPin);
         var needsTls12 = allowsTls12
             && !await ClientHello.OffersTls13Async(below.Input, cancellation).ConfigureAwait(false);
@@ -70,6 +74,7 @@ public sealed class TlsLink : ILink
             (_, hello, _, _) =>
             {
                 (var options, shown) = choose(hello.ServerName);
+                if (isOffered) options.ApplicationProtocols = [protocol!.Value];
                 if (needsTls12) TlsPolicy.ExtendToTls12(options);
                 return ValueTask.FromResult(options);
             }, state: null, cancellation);

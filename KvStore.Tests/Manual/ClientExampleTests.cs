@@ -37,7 +37,7 @@ public sealed class ClientExampleTests
         using var output = new StringWriter();
         var examples = new ClientExamples(output);
 
-        var shop = cluster.TokenFor("shop");
+        var shop = cluster.TokenFor("shop", "{shop}/");
 
         await examples.UseTheClient([shop]);
 

@@ -60,7 +60,7 @@ internal sealed class PackageTests
         var (usings, statements, types) = Examples.ProgramOf(Examples.Guide);
         var program = Build("hello", "Microsoft.NET.Sdk", "KvStore.Client", string.Join('\n', [.. usings, .. statements, .. types]));
         using var cluster = new KvdCluster(ClusterOptions.Secured).With("{shop}/1", "book");
-        Run(program, cluster.TokenFor("shop")).ShouldBe(ClientExampleTests.GuideOutput);
+        Run(program, cluster.TokenFor("shop", "{shop}/")).ShouldBe(ClientExampleTests.GuideOutput);
     }
 
     [Test]
@@ -68,7 +68,7 @@ internal sealed class PackageTests
     {
         var program = Build("shop", "Microsoft.NET.Sdk.Web", "KvStore.Client.Hosting", Examples.Service);
         using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("{shop}/1", "book");
-        File.WriteAllText(PathOf("token"), cluster.TokenFor("shop"));
+        File.WriteAllText(PathOf("token"), cluster.TokenFor("shop", "{shop}/"));
         cluster.OutputOf("put", "{shop}/config/Page/Title", "Books");
         var url = $"http://127.0.0.1:{KvdBinary.FreePort()}";
         using var service = new BackgroundProcess(

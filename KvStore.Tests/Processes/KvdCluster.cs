@@ -141,12 +141,13 @@ internal sealed class KvdCluster : IDisposable
 
     public string OutputOf(params string[] words) => Done(words).Out.Trim();
 
-    /// <summary>Creates a token for the prefix NAME/, and returns its connection string when every node knows it.</summary>
-    public string TokenFor(string name)
+    /// <summary>Creates a token for the prefix NAME/ or another one, and returns its connection string when every node knows it.</summary>
+    public string TokenFor(string name, string? prefix = null)
     {
-        var connection = OutputOf("token", "create", name, "--prefix", $"{name}/");
+        prefix ??= $"{name}/";
+        var connection = OutputOf("token", "create", name, "--prefix", prefix);
         foreach (var node in Nodes)
-            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains($"{name}/", StringComparison.Ordinal));
+            Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains(prefix, StringComparison.Ordinal));
         return connection;
     }
 

@@ -29,6 +29,9 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter, string? pa
 
     public List<Line> Lines { get; } = [];
 
+    /// <summary>The weakest consistency of the scans.</summary>
+    public ReadConsistency Achieved { get; private set; } = ReadConsistency.Quorum;
+
     /// <summary>The first key that has not been looked at. Null at the end of the prefix.</summary>
     public byte[]? Next { get; private set; } = first.Start.ToArray();
 
@@ -42,6 +45,7 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter, string? pa
     public void Add(ScanRequest scan, ScanPage page)
     {
         _scans++;
+        if (Achieved == ReadConsistency.Quorum || page.Achieved == ReadConsistency.Nearest) Achieved = page.Achieved;
         foreach (var record in page.Records)
         {
             _readBytes += record.Key.Length + record.Value.Length;

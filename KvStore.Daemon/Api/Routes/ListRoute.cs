@@ -41,7 +41,12 @@ internal static class ListRoute
         [
             new(200, "a line for each record or common prefix", (Success.JsonLines, [ScanDocument.Schema, PrefixDocument.Schema]))
             {
-                Headers = [("ETag", "a hash of the page's keys and revisions"), ("Kvd-Cursor", "present if more may follow, also after a short or empty page")],
+                Headers =
+                [
+                    ("ETag", "a hash of the page's keys and revisions"),
+                    ("Kvd-Cursor", "present if more may follow, also after a short or empty page"),
+                    ("Kvd-Achieved", "the weakest consistency of the page's reads"),
+                ],
             },
             new(304, "the ETag is that of If-None-Match"),
         ],
@@ -90,7 +95,11 @@ internal static class ListRoute
 
         return new HttpResponse(200, Success.JsonLines, body.WrittenMemory)
         {
-            Headers = [EntityTag.Header(tag), ("Kvd-Cursor", cursor is null ? null : Base64Url.EncodeToString(cursor))],
+            Headers =
+            [
+                EntityTag.Header(tag), ("Kvd-Cursor", cursor is null ? null : Base64Url.EncodeToString(cursor)),
+                ("Kvd-Achieved", listing.Achieved.Name()),
+            ],
         };
     }
 

@@ -29,6 +29,7 @@ public sealed class ClientHelloTests
         {
             changed[step / 256]++;
             ClientHello.OffersTls13(new ReadOnlySequence<byte>(changed)).ShouldNotBeNull();
+            ClientHello.Offers(new ReadOnlySequence<byte>(changed), new("kvd-http/1")).ShouldBe(false);
         }
     }
 
