@@ -22,28 +22,39 @@ internal static class AccessChange
         if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([])))
             throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
 
-        // The kvctl of release 0.2 sees a backup token as a monitor, and rotates it as one.
-        var role = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Role;
-        if (role == AccessRole.Backup && token.Role == AccessRole.Monitor) token = token with { Role = AccessRole.Backup };
-        if (token.Role == AccessRole.Backup) CheckBackup(topology, token);
+        // A rotation sends the token back as kvctl saw it: perhaps before an update, or without the rights that an
+        // older kvctl does not know.
+        var stored = Find(topology, token.Name);
+        if (stored is not null) token = token.WithRightsOf(stored);
+        CheckRights(topology, token);
 
         // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
         if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody)
             token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
 
         // A node whose connection to the primary breaks sends the change again. It may have taken effect already.
-        var known = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Secrets ?? default;
+        var known = stored?.Secrets ?? default;
         var isRepeated = token.Name != AccessToken.Anybody && token.Secrets.Span.SequenceEqual(known.Span);
-        if (!isRepeated && !before.SequenceEqual(known.Span))
-            throw new ChangeRefusedException(
-                $"another operator has changed the token {token.Name} meanwhile: see 'sudo kvctl token list' before you repeat the command");
+        if (!isRepeated && !before.SequenceEqual(known.Span)) throw ChangedMeanwhile(token.Name);
         var others = (topology.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
         if (others.Length == AccessToken.Most)
             throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
         if (AccessToken.FaultOfName(token.Name) is { } fault) throw new ChangeRefusedException(fault);
-        if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes))
-            throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
         return new ChangeResult(topology.Next(topology.Members, tokens: others.Add(token)), Operation: null);
+    }
+
+    /// <summary>Changes only rights. <see cref="Admit"/> would let the old secret outlive a key rotation.</summary>
+    public static ChangeResult Update(Topology topology, AccessToken seen, AccessToken wanted)
+    {
+        Transition.RequireLevel(topology, FeatureLevel.EditableRights, "updates of tokens");
+        var stored = Find(topology, seen.Name)
+            ?? throw new ChangeRefusedException($"no token is called {seen.Name}", KvError.NotFound);
+        if (stored.HasRightsOf(wanted)) return new ChangeResult(topology, Operation: null);
+        if (!stored.HasRightsOf(seen)) throw ChangedMeanwhile(seen.Name);
+        var updated = stored.WithRightsOf(wanted);
+        CheckRights(topology, updated);
+        var tokens = topology.Tokens!.Value.Replace(stored, updated);
+        return new ChangeResult(topology.Next(topology.Members, tokens: tokens), Operation: null);
     }
 
     public static ChangeResult Revoke(Topology topology, string name)
@@ -92,6 +103,21 @@ internal static class AccessChange
         return new ChangeResult(
             topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,
                 tokens: ends ? WithoutOlderSecrets(topology.Tokens!.Value) : null), Operation: null);
+    }
+
+    private static AccessToken? Find(Topology topology, string name) =>
+        topology.Tokens?.FirstOrDefault(token => token.Name == name);
+
+    private static ChangeRefusedException ChangedMeanwhile(string name) => new(
+        $"another operator has changed the token {name} meanwhile: "
+        + "see 'sudo kvctl token list' before you repeat the command");
+
+    private static void CheckRights(Topology topology, AccessToken token)
+    {
+        if (token.Role == AccessRole.Backup) CheckBackup(topology, token);
+        if (token.FaultOfPrefixes() is { } fault) throw new ChangeRefusedException(fault);
+        if (token.ReadPrefixes.Count > 0)
+            Transition.RequireLevel(topology, FeatureLevel.EditableRights, "read prefixes");
     }
 
     private static void CheckBackup(Topology topology, AccessToken token)

@@ -29,6 +29,7 @@ public static class Change
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
         ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span),
+        ChangeRequest.UpdateToken update => AccessChange.Update(topology, update.Seen, update.Wanted),
         ChangeRequest.Revoke revoke => AccessChange.Revoke(topology, revoke.Token),
         ChangeRequest.ChangeSecrets change => AccessChange.ChangeSecrets(topology, change, view),
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),

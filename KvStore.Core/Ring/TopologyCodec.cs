@@ -16,7 +16,7 @@ namespace KvStore.Core.Ring;
 /// 8 u16 next node id
 /// 9 u8 flags (1 paused), operations, each: u32 length, <see cref="ClusterOperation"/>; only if there is anything to say
 /// 11 u8 1 = the older one is for clients, list of secrets, each: u32 length, u16 length and bytes; only if the cluster has changed its key
-/// 12 tokens, each: u32 length, <see cref="AccessToken"/>; only if the cluster is secured
+/// 12 tokens, each: u32 length, <see cref="AccessToken"/>, its read prefixes if any; only if the cluster is secured
 /// 14 former members, each: u32 length, <see cref="FormerMember"/>; only if there are any
 /// 15 <see cref="RestoreState"/>; only if there was a restore
 /// 16 <see cref="HistoryPolicies"/>; only if there are any
@@ -85,8 +85,7 @@ internal static class TopologyCodec
         }
 
         if (topology.Tokens is { } tokens)
-            AddField(document, TokensTag,
-                (ref WireWriter field) => field.List(tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element)));
+            AddField(document, TokensTag, (ref WireWriter field) => field.List(tokens, AccessToken.EncodeWhole));
         if (!topology.Former.IsEmpty)
             AddField(document, FormerTag,
                 (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
@@ -132,7 +131,7 @@ internal static class TopologyCodec
             (field.ReadBool(), field.ReadList(ClusterOperation.Decode, ushort.MaxValue)));
         var (isOldKeyForClients, secrets) = fields.Read(SecretsTag, static (ref WireReader field) =>
             (field.ReadBool(), field.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), Topology.MaxSecrets)));
-        var tokens = fields.Read(TokensTag, static (ref WireReader field) => field.ReadList(AccessToken.Decode, AccessToken.Most));
+        var tokens = fields.Read(TokensTag, static (ref WireReader field) => field.ReadList(AccessToken.DecodeWhole, AccessToken.Most));
         var former = fields.Read(FormerTag, static (ref WireReader field) => field.ReadList(FormerMember.Decode, ushort.MaxValue));
         var restore = fields.Read(RestoreTag, RestoreState.Decode);
         var histories = fields.Read(HistoriesTag, HistoryPolicies.Decode);

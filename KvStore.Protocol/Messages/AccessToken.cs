@@ -42,11 +42,14 @@ public sealed record AccessToken(string Name, AccessRole Role)
     /// <summary>The maximum number of tokens in a cluster.</summary>
     public const int Most = 1_000;
 
-    /// <summary>The maximum number of prefixes of a token.</summary>
+    /// <summary>The maximum number of prefixes of a token, including those that it may only read.</summary>
     public const int MostPrefixes = 16;
 
     /// <summary>The key prefixes that the token allows. Empty = all keys.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Prefixes { get; init; } = [];
+
+    /// <summary>Further prefixes, which the token may only read. They need <see cref="Prefixes"/>.</summary>
+    internal IReadOnlyList<ReadOnlyMemory<byte>> ReadPrefixes { get; init; } = [];
 
     /// <summary>SHA-256 of the secret.</summary>
     public required ReadOnlyMemory<byte> Hash { get; init; }
@@ -90,27 +93,49 @@ public sealed record AccessToken(string Name, AccessRole Role)
     {
         writer.String(Name);
         writer.UInt8((byte)Role);
-        writer.List(Prefixes, static (ref WireWriter element, ReadOnlyMemory<byte> prefix) => element.Bytes16(prefix.Span));
+        EncodePrefixes(ref writer, Prefixes);
         writer.Bytes16(Hash.Span);
         writer.Bytes16(NextHash.Span);
         writer.UInt64(EndsMs);
     }
 
+    /// <summary>Ends a message or an element. Without read prefixes, that has the bytes of release 0.4.</summary>
+    internal void EncodeReadPrefixes(ref WireWriter writer)
+    {
+        if (ReadPrefixes.Count > 0) EncodePrefixes(ref writer, ReadPrefixes);
+    }
+
+    internal AccessToken WithReadPrefixesFrom(ref WireReader reader) =>
+        reader.Remaining == 0 ? this : this with { ReadPrefixes = DecodePrefixes(ref reader) };
+
+    /// <summary>Writes an element of a list whose readers all have the cluster's feature level.</summary>
+    internal static void EncodeWhole(ref WireWriter element, AccessToken token)
+    {
+        token.Encode(ref element);
+        token.EncodeReadPrefixes(ref element);
+    }
+
+    internal static AccessToken DecodeWhole(ref WireReader element) =>
+        Decode(ref element).WithReadPrefixesFrom(ref element);
+
     /// <summary>
     /// Writes an element of a list that release 0.2 must be able to read. That release refuses the role Backup. So the
-    /// element has the role Monitor, and the real one in a last byte.
+    /// element has the role Monitor, and the real one in a further byte. The read prefixes come last, so an older
+    /// reader only loses rights.
     /// </summary>
     internal static void EncodeListed(ref WireWriter element, AccessToken token)
     {
         var isBackup = token.Role == AccessRole.Backup;
         (isBackup ? token with { Role = AccessRole.Monitor } : token).Encode(ref element);
-        if (isBackup) element.UInt8((byte)token.Role);
+        if (isBackup || token.ReadPrefixes.Count > 0) element.UInt8((byte)token.Role);
+        token.EncodeReadPrefixes(ref element);
     }
 
     internal static AccessToken DecodeListed(ref WireReader element)
     {
         var token = Decode(ref element);
-        return element.ReadUInt8() == (byte)AccessRole.Backup ? token with { Role = AccessRole.Backup } : token;
+        if (element.ReadUInt8() == (byte)AccessRole.Backup) token = token with { Role = AccessRole.Backup };
+        return token.WithReadPrefixesFrom(ref element);
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
@@ -123,7 +148,7 @@ public sealed record AccessToken(string Name, AccessRole Role)
             : throw new WireException(WireError.Malformed, "this release does not know the role of a token");
         return new AccessToken(name, role)
         {
-            Prefixes = reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), MostPrefixes),
+            Prefixes = DecodePrefixes(ref reader),
             Hash = reader.ReadBytes16() is { Length: SHA256.HashSizeInBytes } hash
                 ? hash.ToArray()
                 : throw new WireException(WireError.Malformed, "a token without the hash of its secret"),
@@ -133,4 +158,10 @@ public sealed record AccessToken(string Name, AccessRole Role)
             EndsMs = reader.ReadUInt64(),
         };
     }
+
+    private static void EncodePrefixes(ref WireWriter writer, IReadOnlyList<ReadOnlyMemory<byte>> prefixes) =>
+        writer.List(prefixes, static (ref element, prefix) => element.Bytes16(prefix.Span));
+
+    private static ReadOnlyMemory<byte>[] DecodePrefixes(ref WireReader reader) =>
+        reader.ReadList<ReadOnlyMemory<byte>>(static (ref element) => element.ReadBytes16().ToArray(), MostPrefixes);
 }

@@ -11,7 +11,8 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Prefixes">Empty for all keys. Otherwise only the token's own requests and those under these prefixes count.</param>
 internal sealed record ActivityFilter(bool ShowsKeys, string Token, IReadOnlyList<ReadOnlyMemory<byte>> Prefixes)
 {
-    public static ActivityFilter Of(AccessToken? token) => new(token?.Allows(AccessRole.Read) ?? true, token?.Name ?? "", token?.Prefixes ?? []);
+    public static ActivityFilter Of(AccessToken? token) =>
+        new(token?.Allows(AccessRole.Read) ?? true, token?.Name ?? "", token?.PrefixesFor(writes: false) ?? []);
 
     public bool Covers(ReadOnlyMemory<byte> key) => Prefixes.Count == 0 || Prefixes.Any(prefix => key.Span.StartsWith(prefix.Span));
 

@@ -16,6 +16,7 @@ namespace KvStore.Protocol.Messages;
 /// 19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
 /// 21 rebuild: list of string name    22 return: list of string name
 /// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
+/// 24 update token: list of two tokens, as seen and as wanted. Each ends with its read prefixes, if any, and so does 12
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -65,9 +66,13 @@ public abstract record ChangeRequest
     /// <summary>The cluster stops waiting for the fast writes of a removed node, which has handed them over or never returns.</summary>
     public sealed record Forget(ushort Node) : ChangeRequest;
 
-    /// <summary>A token is created, or replaces the one of the same name.</summary>
+    /// <summary>A token is created, or replaces the one of the same name, whose rights stay.</summary>
     /// <param name="Before">The <see cref="AccessToken.Secrets"/> of the replaced token. Empty = there must be none.</param>
     public sealed record Admit(AccessToken Token, ReadOnlyMemory<byte> Before = default) : ChangeRequest;
+
+    /// <summary>A token gets other rights. Its secrets and its expiry stay.</summary>
+    /// <param name="Seen">The token with the rights that it must still have.</param>
+    internal sealed record UpdateToken(AccessToken Seen, AccessToken Wanted) : ChangeRequest;
 
     /// <summary>A token is revoked.</summary>
     public sealed record Revoke(string Token) : ChangeRequest;
@@ -151,6 +156,7 @@ public abstract record ChangeRequest
             Rebuild => 21,
             Return => 22,
             Rearrange => 23,
+            UpdateToken => 24,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -191,6 +197,10 @@ public abstract record ChangeRequest
             case Admit admit:
                 admit.Token.Encode(ref writer);
                 writer.Bytes16(admit.Before.Span);
+                admit.Token.EncodeReadPrefixes(ref writer);
+                break;
+            case UpdateToken update:
+                writer.List<AccessToken>([update.Seen, update.Wanted], AccessToken.EncodeWhole);
                 break;
             case Revoke revoke:
                 writer.String(revoke.Token);
@@ -247,7 +257,7 @@ public abstract record ChangeRequest
             9 => new Retire(reader.ReadString()),
             10 => new Relocate(reader.ReadString(), reader.ReadString()),
             11 => new Forget(reader.ReadUInt16()),
-            12 => new Admit(AccessToken.Decode(ref reader), reader.ReadBytes16().ToArray()),
+            12 => ReadAdmit(ref reader),
             13 => new Revoke(reader.ReadString()),
             ChangeSecretsKind when reader.ReadBool() is var isOld =>
                 new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
@@ -261,10 +271,20 @@ public abstract record ChangeRequest
             21 => new Rebuild(ReadNames(ref reader)),
             22 => new Return(ReadNames(ref reader)),
             23 => ReadRearrange(ref reader),
+            24 => reader.ReadList(AccessToken.DecodeWhole, 2) is [var seen, var wanted]
+                ? new UpdateToken(seen, wanted)
+                : throw new WireException(WireError.Malformed, "an update has two tokens"),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),
         };
         reader.End();
         return request with { IsPlan = isPlan };
+    }
+
+    private static Admit ReadAdmit(ref WireReader reader)
+    {
+        var token = AccessToken.Decode(ref reader);
+        var before = reader.ReadBytes16().ToArray();
+        return new Admit(token.WithReadPrefixesFrom(ref reader), before);
     }
 
     private static void WriteName(ref WireWriter writer, string name) => writer.String(name);

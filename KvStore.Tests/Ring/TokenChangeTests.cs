@@ -10,6 +10,8 @@ namespace KvStore.Tests.Ring;
 public sealed class TokenChangeTests
 {
     private static readonly AccessToken s_shop = new("shop", AccessRole.Write) { Hash = AccessToken.HashOf([1]) };
+    private static readonly AccessToken s_narrow =
+        s_shop with { Prefixes = ["state/"u8.ToArray()], ReadPrefixes = ["env/"u8.ToArray()] };
 
     [Test]
     public void Two_operators_do_not_undo_each_others_secrets()
@@ -42,6 +44,67 @@ public sealed class TokenChangeTests
         Change.Apply(topology, change, new ClusterView { NowMs = 2_000, Down = [new NodeId(1)] }).Topology.ShouldBeSameAs(topology);
     }
 
+    [Test]
+    public void An_update_changes_only_rights_may_be_repeated_and_overwrites_no_other()
+    {
+        var rotated = s_shop with { NextHash = AccessToken.HashOf([2]), EndsMs = 5 };
+        var topology = Update(With(rotated), s_narrow);
+        var stored = TopologyCodec.Decode(TopologyCodec.Encode(topology)).Tokens!.Value.Single();
+        (stored.HasRightsOf(s_narrow), stored.EndsMs).ShouldBe((true, 5UL));
+        stored.Secrets.ToArray().ShouldBe(rotated.Secrets.ToArray());
+        Update(topology, s_narrow).ShouldBeSameAs(topology);
+        RefusalOf(() => Update(topology, s_shop with { Role = AccessRole.Read })).ShouldContain("another operator");
+        RefusalOf(() => Update(Apply(topology, new ChangeRequest.Revoke("shop")), s_narrow)).ShouldContain("no token");
+    }
+
+    [Test]
+    public void A_rotation_keeps_the_stored_rights()
+    {
+        var rotated = s_shop with { NextHash = AccessToken.HashOf([2]) };
+        var topology = Apply(Apply(Update(With(s_shop), s_narrow), rotated, s_shop), rotated.Replaced(), rotated);
+        topology.Tokens!.Value.Single().HasRightsOf(s_narrow).ShouldBeTrue();
+    }
+
+    [Test]
+    public void An_update_saves_no_old_secret_from_a_key_rotation([Values] bool isRotated)
+    {
+        ReadOnlyMemory<byte>[] keys = [new byte[32], Enumerable.Repeat((byte)1, 32).ToArray()];
+        var topology = Apply(With(s_shop), new ChangeRequest.ChangeSecrets(keys, IsOldForClients: false));
+        topology = Update(Apply(topology, new ChangeRequest.ChangeSecrets(keys, IsOldForClients: true)), s_narrow);
+        if (isRotated) topology = Apply(topology, s_shop with { NextHash = AccessToken.HashOf([2]) }, s_shop);
+        var left = Apply(topology, new ChangeRequest.ChangeSecrets([keys[1]], IsOldForClients: false)).Tokens!.Value;
+        left.Count(token => token.Has(s_shop.Hash.Span)).ShouldBe(0);
+        left.Count(token => token.HasRightsOf(s_narrow)).ShouldBe(isRotated ? 1 : 0);
+    }
+
+    [Test]
+    public void Creation_and_update_refuse_the_same_rights()
+    {
+        Refuses(s_narrow with { Prefixes = [] }, "needs --prefix");
+        Refuses(s_narrow with { ReadPrefixes = [default] }, "a prefix has 1 to");
+        Refuses(s_narrow with { ReadPrefixes = ["state/a"u8.ToArray()] }, "could still write");
+        Refuses(s_narrow with { Prefixes = [.. Enumerable.Repeat(s_narrow.Prefixes[0], 16)] }, "at most 16");
+        Refuses(s_narrow with { Role = AccessRole.Backup }, "cannot have a prefix");
+        Refuses(s_narrow, "need feature level 5", FeatureLevel.Of(4));
+
+        static void Refuses(AccessToken token, string reason, FeatureLevel? level = null)
+        {
+            RefusalOf(() => With(token, level)).ShouldContain(reason);
+            RefusalOf(() => Update(With(s_shop, level), token)).ShouldContain(reason);
+        }
+    }
+
+    private static string RefusalOf(Func<Topology> change) => Should.Throw<ChangeRefusedException>(change).Message;
+
+    private static Topology With(AccessToken token, FeatureLevel? level = null) =>
+        Apply(Topology.Form(1, 16, Clusters.Of(3), isSecured: true, level), token, before: null);
+
+    private static Topology Update(Topology topology, AccessToken wanted) =>
+        Apply(topology, new ChangeRequest.UpdateToken(s_shop, wanted));
+
+    private static Topology Apply(Topology topology, ChangeRequest change) =>
+        Change.Apply(topology, change, new ClusterView { NowMs = 1_000 }).Topology;
+
     private static Topology Apply(Topology topology, AccessToken token, AccessToken? before) =>
-        Change.Apply(topology, new ChangeRequest.Admit(token, before?.Secrets ?? default), new ClusterView { NowMs = 1_000 }).Topology;
+        Apply(topology, new ChangeRequest.Admit(token, before?.Secrets ?? default));
 }

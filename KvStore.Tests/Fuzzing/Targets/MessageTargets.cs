@@ -62,7 +62,8 @@ internal static class MessageTargets
         ["TimesReply"] = [$"{nameof(TimesReply)}.{nameof(TimesReply.Decode)}", "NodeTimes.Read"],
         ["Recover"] = [$"{nameof(RecoverRequest)}.{nameof(RecoverRequest.Decode)}"],
         ["RecoverReply"] = [$"{nameof(RecoverReply)}.{nameof(RecoverReply.Decode)}"],
-        ["ChangeTopology"] = [$"{nameof(ChangeRequest)}.{nameof(ChangeRequest.Decode)}", "NewMember.Decode", "AccessToken.Decode", "ClockJump.Decode"],
+        ["ChangeTopology"] = [$"{nameof(ChangeRequest)}.{nameof(ChangeRequest.Decode)}", "NewMember.Decode",
+            "AccessToken.Decode", "AccessToken.DecodeWhole", "ClockJump.Decode"],
         ["ChangeTopologyReply"] = [$"{nameof(ChangeReply)}.{nameof(ChangeReply.Decode)}", "ClusterOperation.Decode", "NodeWeight.Decode", "Arrangement.Decode"],
         ["ExplainReply"] = [$"{nameof(ExplainReply)}.{nameof(ExplainReply.Decode)}", "ExplainReplica.Read"],
     };

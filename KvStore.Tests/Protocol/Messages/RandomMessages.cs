@@ -362,7 +362,7 @@ internal static class RandomMessages
 
     private static ChangeRequest RandomChange(Random r)
     {
-        ChangeRequest change = r.Next(20) switch
+        ChangeRequest change = r.Next(21) switch
         {
             0 => new ChangeRequest.Join(RandomNewMember(r)),
             1 => new ChangeRequest.Leave(Text(r)),
@@ -393,6 +393,7 @@ internal static class RandomMessages
                 PreferredZones = r.Next(2) == 0 ? null : RandomList(r, 3, Text),
                 Regroups = r.Next(2) == 0,
             },
+            19 => new ChangeRequest.UpdateToken(RandomToken(r), RandomToken(r)),
             _ => new ChangeRequest.Finish(),
         };
         return change with { IsPlan = r.Next(2) == 0 };
@@ -401,6 +402,7 @@ internal static class RandomMessages
     private static AccessToken RandomToken(Random r) => new(Text(r), (AccessRole)r.Next(1, 4))
     {
         Prefixes = RandomList(r, 4, x => (ReadOnlyMemory<byte>)Blob(x, 20)),
+        ReadPrefixes = RandomList(r, 3, x => (ReadOnlyMemory<byte>)Blob(x, 20)),
         Hash = AccessToken.HashOf(Blob(r, 16)),
         NextHash = r.Next(2) == 0 ? [] : AccessToken.HashOf(Blob(r, 16)),
         EndsMs = U64(r),
