@@ -73,14 +73,21 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
 
         // A lease call names no key. Its token must cover at least one key under {etcd}.
         var isAllowed = token.Allows(check.MayWrite ? AccessRole.Write : AccessRole.Read)
-            && check.Accesses.TrueForAll(access => Authorization.Covers(token, access.Keys))
-            && (token.Prefixes.Count == 0 || token.Prefixes.Any(prefix => prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span)));
+            && check.Accesses.TrueForAll(access => token.Covers(access.Keys, access.Writes))
+            && (token.Prefixes.Count == 0 || token.PrefixesFor(check.MayWrite).Any(HasEtcdKeys));
         if (!isAllowed) throw Refusal(exchange.Connection, Login.MissingToken(host), EtcdException.PermissionDenied);
-        if (!Authorization.Covers(token, EtcdKeys.All)) call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
+
+        // Read prefixes do not count for leases, because a revocation deletes keys.
+        if (!token.Covers(EtcdKeys.All, writes: true))
+            call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
     }
 
     public static bool MayRead(EtcdExchange exchange, KeyRange keys) =>
-        exchange.Principal.Token is not { } token || (token.Allows(AccessRole.Read) && Authorization.Covers(token, keys));
+        exchange.Principal.Token is not { } token
+        || (token.Allows(AccessRole.Read) && token.Covers(keys, writes: false));
+
+    private static bool HasEtcdKeys(ReadOnlyMemory<byte> prefix) =>
+        prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span);
 
     private static string MacOf(ReadOnlySpan<byte> clusterSecret, ReadOnlySpan<byte> hash) =>
         Base64Url.EncodeToString(HMACSHA256.HashData(clusterSecret, [.. "kvd etcd session"u8, .. hash]));

@@ -37,59 +37,57 @@ internal static class Authorization
         }
     }
 
-    /// <summary>Whether one prefix of the token has the whole range.</summary>
-    public static bool Covers(AccessToken token, KeyRange keys)
-    {
-        for (var i = 0; i < token.Prefixes.Count; i++)
-            if (keys.HasPrefix(token.Prefixes[i].Span)) return true;
-        return token.Prefixes.Count == 0;
-    }
-
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
     {
         var role = RequestTypes.Find(type)?.Role;
-        if (role == AccessRole.Monitor || (role is { } needed && token.Allows(needed) && CoversKeys(token, type, body))) return null;
+        if (role == AccessRole.Monitor) return null;
+        var denial = role is { } needed && token.Allows(needed) ? DenialOf(token, type, body) : Denial.OfRequest;
+        if (denial is null) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
+        if (BraceHint.For(denial.Key, token.PrefixesFor(denial.Writes)) is { } hint) denied += $". {hint}";
         if (role == AccessRole.Backup) denied += ". A snapshot needs a token with the role backup";
         return role is null or AccessRole.Backup ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
     }
 
-    private static bool CoversKeys(AccessToken token, FrameType type, ReadOnlySpan<byte> body) => type switch
+    /// <summary>Returns null if the token's prefixes allow the request.</summary>
+    private static Denial? DenialOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body) => type switch
     {
         // It names a get by the hash of its key, which may lie outside the token's prefixes.
-        FrameType.Times => token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite,
-        FrameType.Get => Covers(token, GetRequestView.Decode(body)),
-        FrameType.Scan => Covers(token, ScanRequest.Decode(body).Prefix.Span),
-        FrameType.Changes => Covers(token, ChangesRequest.Decode(body).Prefix.Span),
-        FrameType.Leases => Covers(token, LeasesRequest.Decode(body).Prefix.Span),
-        FrameType.History => Covers(token, HistoryRequest.Decode(body).Keys),
-        FrameType.KeyHistory => Covers(token, KeyHistoryRequest.Decode(body).Prefix.Span),
-        FrameType.Sizes => Covers(token, SizesRequest.Decode(body).Prefix.Span),
-        FrameType.Explain => Covers(token, ExplainRequest.Decode(body).Key.Span),
-        FrameType.Write => Covers(token, WriteRequestView.Decode(body)),
-        FrameType.Export or FrameType.Cut or FrameType.Tokens => token.Prefixes.Count == 0,
-        _ => false,
+        FrameType.Times when token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite => null,
+        FrameType.Get => DenialOf(token, GetRequestView.Decode(body)),
+        FrameType.Scan => DenialOf(token, ScanRequest.Decode(body).Prefix.Span),
+        FrameType.Changes => DenialOf(token, ChangesRequest.Decode(body).Prefix.Span),
+        FrameType.Leases => DenialOf(token, LeasesRequest.Decode(body).Prefix.Span),
+        FrameType.History when token.Covers(HistoryRequest.Decode(body).Keys, writes: false) => null,
+        FrameType.KeyHistory => DenialOf(token, KeyHistoryRequest.Decode(body).Prefix.Span),
+        FrameType.Sizes => DenialOf(token, SizesRequest.Decode(body).Prefix.Span),
+        FrameType.Explain => DenialOf(token, ExplainRequest.Decode(body).Key.Span),
+        FrameType.Write => DenialOf(token, WriteRequestView.Decode(body)),
+        FrameType.Export or FrameType.Cut or FrameType.Tokens when token.Prefixes.Count == 0 => null,
+        _ => Denial.OfRequest,
     };
 
-    private static bool Covers(AccessToken token, in GetRequestView request)
+    private static Denial? DenialOf(AccessToken token, in GetRequestView request)
     {
         foreach (var key in request)
-            if (!Covers(token, key.Key)) return false;
-        return true;
+            if (DenialOf(token, key.Key) is { } denial) return denial;
+        return null;
     }
 
-    private static bool Covers(AccessToken token, in WriteRequestView request)
+    private static Denial? DenialOf(AccessToken token, in WriteRequestView request)
     {
         foreach (var operation in request)
-            if (!Covers(token, operation.Key)) return false;
-        return true;
+            if (DenialOf(token, operation.Key, writes: operation.Kind != WriteKind.Check) is { } denial) return denial;
+        return null;
     }
 
-    private static bool Covers(AccessToken token, ReadOnlySpan<byte> key)
+    private static Denial? DenialOf(AccessToken token, ReadOnlySpan<byte> key, bool writes = false) =>
+        token.Covers(key, writes) ? null : new Denial(key.ToArray(), writes);
+
+    /// <param name="Key">The first key or prefix that the token does not allow.</param>
+    private sealed record Denial(byte[] Key, bool Writes)
     {
-        // A foreach over the interface would allocate an enumerator for each key.
-        for (var i = 0; i < token.Prefixes.Count; i++)
-            if (key.StartsWith(token.Prefixes[i].Span)) return true;
-        return token.Prefixes.Count == 0;
+        /// <summary>No single key is the cause.</summary>
+        public static Denial OfRequest { get; } = new([], Writes: false);
     }
 }

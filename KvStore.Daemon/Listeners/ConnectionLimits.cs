@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Listeners;
 
 /// <summary>
 /// The limits that all listeners of a node share: handshakes, connection slots (<c>network.max_connections</c>) and memory. Each is divided fairly among
-/// the clients' hosts. Once a second, it also closes the connections whose token is no longer valid.
+/// the clients' hosts. Once a second, it also closes the connections whose token has ended or lost a right.
 /// </summary>
 internal sealed class ConnectionLimits : IDisposable
 {
@@ -133,7 +133,8 @@ internal sealed class ConnectionLimits : IDisposable
         Handshakes.Sweep();
         foreach (var client in Clients())
         {
-            if (client.Login.Revalidate()) client.Tick();
+            var login = client.Login;
+            if (login.Revalidate() && !login.WasNarrowed) client.Tick();
             else client.OnRevoked();
         }
     }

@@ -26,6 +26,6 @@ internal interface IClientConnection
     /// <summary>Closes at once.</summary>
     void Close();
 
-    /// <summary>Ends the connection, because its token is no longer valid.</summary>
+    /// <summary>Ends the connection, because its token is no longer valid, or has lost a right.</summary>
     void OnRevoked() => Close();
 }

@@ -34,17 +34,27 @@ internal sealed class Login
     /// <summary>The hash of a caller that has sent no secret.</summary>
     public static readonly byte[] NoSecret = AccessToken.HashOf([]);
 
+    /// <summary>What an open cluster allows, as far as a token can.</summary>
+    private static readonly AccessToken s_open = new(AccessToken.Anybody, AccessRole.Write) { Hash = NoSecret };
+
+    private readonly Lock _validating = new();
     private readonly IListenerHost _host;
     private readonly ReadOnlyMemory<byte> _secret;
     private readonly byte[] _hash;
     private readonly KeyPin? _key;
     private Principal _principal;
-    private Topology? _validated;
+    private volatile Topology? _validated;
 
     private Login(IListenerHost host, Principal principal, ReadOnlyMemory<byte> secret, KeyPin? key, byte[]? hash = null) =>
         (_host, _principal, _secret, _key, _hash) = (host, principal, secret, key, hash ?? AccessToken.HashOf(secret.Span));
 
     public AccessToken? Token => _principal.Token;
+
+    /// <summary>
+    /// Whether <see cref="Revalidate"/> has ever taken a right away. The connection must close then, because a request
+    /// that waits keeps the principal with which it began.
+    /// </summary>
+    public bool WasNarrowed { get; private set; }
 
     /// <summary>The principal for the next request. Null if the cluster has been secured and admits the caller no longer: close the connection then.</summary>
     public Principal? Principal =>
@@ -99,19 +109,28 @@ internal sealed class Login
         var current = _principal;
         if (current.Identity is Identity.Operator or Identity.Joining or Identity.Probe || _host.Cluster is not { } cluster) return true;
         if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { EndsMs: not 0 } token || !IsExpired(token, _host.TimeMs);
-        if (PrincipalOf(cluster, _secret.Span, _hash, _host.TimeMs, current.Origin) is not { } principal) return false;
 
-        // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
-        if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
-        _principal = principal.Identity == Identity.Member && current.Identity == Identity.Member ? current : principal;
-        _validated = cluster.Topology;
-        return true;
+        // Without the lock, two threads could leave the rights of one topology beside the mark of the next.
+        lock (_validating) return Follow(_host.Cluster ?? cluster);
     }
 
     /// <summary>Whether the connection uses a secret or a key that is being rotated out.</summary>
     public bool IsOutdated(ClusterFile cluster) =>
         (cluster.Topology.Tokens ?? []).Any(token => token.IsBeingReplaced && token.Hash.Span.SequenceEqual(_hash))
         || (_key is { } pin && pin != cluster.Keys[^1].Pin);
+
+    private bool Follow(ClusterFile cluster)
+    {
+        var current = _principal;
+        if (PrincipalOf(cluster, _secret.Span, _hash, _host.TimeMs, current.Origin) is not { } principal) return false;
+
+        // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
+        if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
+        if (principal.Token is { } token && !token.Includes(current.Token ?? s_open)) WasNarrowed = true;
+        _principal = principal.Identity == Identity.Member && current.Identity == Identity.Member ? current : principal;
+        _validated = cluster.Topology;
+        return true;
+    }
 
     private Login? UnlessLeaked(bool isPrivate, ILogger log, ref LoginFailure failure)
     {

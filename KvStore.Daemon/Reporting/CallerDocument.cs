@@ -13,7 +13,8 @@ internal static class CallerDocument
         .Flag("secured", isSecured)
         .Text("token", token?.Name)
         .Text("role", TokenText.WordOf(token?.Role ?? AccessRole.Write))
-        .BytesList("prefixes", token?.Prefixes ?? []);
+        .BytesList("prefixes", token?.Prefixes ?? [])
+        .BytesList("read_prefixes", token?.ReadPrefixes ?? []);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "What a caller of the HTTP API may do.",
@@ -23,5 +24,6 @@ internal static class CallerDocument
             new("token", Shape.Text.OrNull(), "the name of the caller's token; null on an open cluster"),
             new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; write and backup include read"),
             new("prefixes", Shape.List(Shape.Bytes), "the prefixes of the keys that it allows; empty: all keys"),
+            new("read_prefixes", Shape.List(Shape.Bytes), "further prefixes, which it may only read"),
         ]);
 }

@@ -17,7 +17,12 @@ internal static class TokenText
             AccessRole.Backup => "read and save snapshots",
             _ => "read and write",
         };
-        return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
-            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)))}";
+        if (token.Role == AccessRole.Monitor || token.Prefixes.Count == 0) return what;
+        return token is { Role: AccessRole.Write, ReadPrefixes.Count: > 0 }
+            ? $"{what} {KeysOf(token.Prefixes)}, and read {KeysOf(token.ReadPrefixes)}"
+            : $"{what} {KeysOf(token.PrefixesFor(writes: false))}";
     }
+
+    private static string KeysOf(IEnumerable<ReadOnlyMemory<byte>> prefixes) => "keys that begin with "
+        + string.Join(" or ", prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)));
 }

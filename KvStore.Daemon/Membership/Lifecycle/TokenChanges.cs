@@ -12,8 +12,14 @@ internal static class TokenChanges
         foreach (var token in newer)
         {
             if (!before.Remove(token.Name, out var old) || !old.Has(token.Hash.Span))
+            {
                 yield return $"the token {token.Name} was created: it allows to {TokenText.Rights(token)}";
-            else if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second connection string";
+                continue;
+            }
+
+            if (!token.HasRightsOf(old))
+                yield return $"the token {token.Name} was updated: it allows to {TokenText.Rights(token)}";
+            if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second connection string";
             else if (old.IsBeingReplaced && !token.Has(old.Hash.Span)) yield return $"the older connection string of the token {token.Name} was revoked";
         }
 

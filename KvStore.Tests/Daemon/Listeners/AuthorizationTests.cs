@@ -43,6 +43,40 @@ internal sealed partial class AuthorizationTests
         RefusalOf((FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("b"u8.ToArray()).Encode)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
     }
 
+    [TestCase("{shop}/", "shop/a", "{shop}/a")]
+    [TestCase("{shop}/", "{{shop}}/{a}", "{shop}/{a}")]
+    [TestCase("{shop}", "{{shop}}/a", "{shop}/a")]
+    [TestCase("shop/", "{shop}/a", "shop/a")]
+    [TestCase("{shop}/", "shop/}", "{shop}/}")]
+    [TestCase("{shop}/", "shop", null)]
+    [TestCase("{shop}/", "shops/a", null)]
+    [TestCase("{", "a", null)]
+    public void A_key_that_differs_only_by_braces_gets_its_spelling(string prefix, string key, string? right)
+    {
+        foreach (var request in new[] { Get("other/", key), Put("other/", key), Scan(key), Leases(key) })
+        {
+            var refusal = RefusalOf(request, AccessRole.Write, "other/", prefix);
+            if (right is null) refusal.ShouldEndWith(prefix);
+            else refusal.ShouldContain($". Only the braces differ: write '{right}', not '{key}'");
+        }
+    }
+
+    [Test]
+    public void Of_all_operations_a_read_prefix_allows_only_a_check([Values] WriteKind kind)
+    {
+        var token = PrincipalOf(AccessRole.Write, "a/").Token! with { ReadPrefixes = [BytesOf("{b}/")] };
+        var isCheck = kind == WriteKind.Check;
+        (FaultOf("{b}/k") is null).ShouldBe(isCheck);
+        FaultOf("b/k").ShouldNotBeNull().Contains("braces", StringComparison.Ordinal).ShouldBe(isCheck);
+
+        string? FaultOf(string key)
+        {
+            WriteOperation[] operations = [new(WriteKind.Put, BytesOf("a/k")), new(kind, BytesOf(key))];
+            var body = RandomMessages.Bytes(output => WriteRequest.Encode(output, WriteMode.Strong, operations));
+            return Authorization.FaultOf(new Principal(Identity.Token, "h", token), FrameType.Write, body)?.Message;
+        }
+    }
+
     [TestCase("{etcd}a/", "{etcd}a0", true)]
     [TestCase("{etcd}a/", "{etcd}a1", false)]
     [TestCase("{etcd}a", "{etcd}a0", false)]

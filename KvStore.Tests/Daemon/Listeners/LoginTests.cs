@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
@@ -56,6 +57,39 @@ internal sealed class LoginTests
         var anybody = new AccessToken("anybody", AccessRole.Read) { Hash = AccessToken.HashOf([]) };
         host.Secure(admitsAnybody ? anybody : s_token);
         login.Principal.ShouldBe(admitsAnybody ? new Principal(Identity.Token, "h", anybody) : null);
+        login.WasNarrowed.ShouldBe(admitsAnybody);
+    }
+
+    /// <summary>Rights are a role, a prefix and a read prefix.</summary>
+    [TestCase("Write a/ b/", "Write a/ b/", false)]
+    [TestCase("Write a/ b/", "Write", false)]
+    [TestCase("Write a/1 a/2", "Write a/", false)]
+    [TestCase("Read b/", "Write a/ b/", false)]
+    [TestCase("Monitor", "Read a/", false)]
+    [TestCase("Read", "Backup", false)]
+    [TestCase("Write", "Write a/", true)]
+    [TestCase("Write a/ b/", "Write a/", true)]
+    [TestCase("Write a/", "Write a/1 a/", true)]
+    [TestCase("Write a/", "Read", true)]
+    [TestCase("Backup", "Write", true)]
+    [TestCase("Read", "Monitor", true)]
+    public void A_login_remembers_that_it_has_lost_a_right(string old, string next, bool isNarrowed)
+    {
+        var host = new StubHost().Secure(TokenOf(old));
+        var login = Encrypted(host, s_secret)!;
+        for (var topologies = 0; topologies < 2; topologies++)
+        {
+            host.Secure(TokenOf(next));
+            (login.Revalidate(), login.WasNarrowed).ShouldBe((true, isNarrowed));
+        }
+
+        static AccessToken TokenOf(string rights)
+        {
+            var words = rights.Split(' ');
+            var prefixes = words[1..].Select(word => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(word)).ToList();
+            var role = Enum.Parse<AccessRole>(words[0]);
+            return s_token with { Role = role, Prefixes = [.. prefixes.Take(1)], ReadPrefixes = [.. prefixes.Skip(1)] };
+        }
     }
 
     private static Login? Encrypted(StubHost host, ReadOnlyMemory<byte> secret) =>
