@@ -40,6 +40,7 @@ internal static class AuditLog
     private static string? ActionOf(ChangeRequest change) => change switch
     {
         ChangeRequest.Admit admit => $"create or change the token {Text(admit.Token.Name)}",
+        ChangeRequest.UpdateToken update => $"change the rights of the token {Text(update.Seen.Name)}",
         ChangeRequest.Revoke revoke => $"revoke the token {Text(revoke.Token)}",
         ChangeRequest.EnableHistory enable => $"enable or change the history of {KeysOf(enable.Prefix)}",
         ChangeRequest.DisableHistory disable => $"disable the history of {KeysOf(disable.Prefix)}",

@@ -72,7 +72,10 @@ export const whoami = async () => {
   const answer = await request('v1/whoami', {}, { expected: [404], limitMs: 10_000 });
   if (answer.status === 404) return null;
   const [identity] = documentsOf(answer);
-  return { ...identity, prefixes: identity.prefixes.map(fromField) };
+  const writePrefixes = identity.prefixes.map(fromField);
+  // Behind a load balancer, an older node may answer.
+  const readPrefixes = (identity.read_prefixes ?? []).map(fromField);
+  return { ...identity, writePrefixes, prefixes: [...writePrefixes, ...readPrefixes] };
 };
 
 export const overview = async signal => documentsOf(await request('status.json', {}, { signal, limitMs: 5000 }))[0];

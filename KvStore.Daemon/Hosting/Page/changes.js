@@ -4,7 +4,7 @@ import { renderDiff } from './diff.js';
 import { $, make, show } from './dom.js';
 import { count, moment } from './format.js';
 import { unlessSecret } from './secrets.js';
-import { mayWrite, session } from './session.js';
+import { mayWriteIn, session } from './session.js';
 import { writePlan } from './undo.js';
 import { visible, visibleText } from './viewer.js';
 
@@ -98,7 +98,7 @@ const confirm = async () => {
 const button = (label, title, parameters) => {
   const element = make('button', { type: 'button' }, label);
   element.addEventListener('click', () => showPlan(title, { ...parameters, skip_incomplete: 'true' }));
-  return mayWrite() ? element : '';
+  return mayWriteIn(parameters.prefix) ? element : '';
 };
 
 const rowOf = (prefix, { time, by, message, what, change_id: id, isWhole }) => {

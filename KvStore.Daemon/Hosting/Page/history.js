@@ -35,7 +35,7 @@ const askToRestore = (record, change) => {
 };
 
 const buttonOf = (label, record, ask) => {
-  if (!mayWrite() || record.lease) return '';
+  if (!mayWrite(record.key) || record.lease) return '';
   const button = make('button', { type: 'button', class: label.toLowerCase() }, label);
   button.addEventListener('click', event => {
     event.preventDefault();

@@ -6,7 +6,7 @@ import { createKey } from './editor.js';
 import { focusEntry, showListing } from './listing.js';
 import { showRecord } from './record.js';
 import { folderOf, linkTo } from './route.js';
-import { allows, mayWrite, session } from './session.js';
+import { allows, mayWriteIn, session } from './session.js';
 import { showSizes } from './usage.js';
 import { visible } from './viewer.js';
 
@@ -38,7 +38,7 @@ export const showKeys = (route, isLive) => {
     prefix = route.prefix ?? startOf(route);
     if (prefix !== before && fromEscaped($('prefix').value) !== prefix && typing === null) $('prefix').value = toEscaped(prefix);
     drawCrumbs();
-    $('create').hidden = !mayWrite();
+    $('create').hidden = !mayWriteIn(prefix);
     $('count').hidden = $('recent').hidden = !allows(prefix);
     $('panes').classList.toggle('selected', route.key !== null);
   }

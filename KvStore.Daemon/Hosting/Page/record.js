@@ -81,7 +81,7 @@ const draw = fresh => {
   const exists = record.value !== null;
   $('absent').hidden = exists;
   $('present').hidden = !exists;
-  $('actions').hidden = !exists || !mayWrite();
+  $('actions').hidden = !exists || !mayWrite(key);
   if (!exists) return;
   drawFacts();
   drawValue();

@@ -6,7 +6,15 @@ import { pause } from './follow.js';
 /** `identity` is the answer of /v1/whoami, or null on a port without the API. */
 export const session = { isKnown: false, needsSignIn: false, identity: null };
 
-export const mayWrite = () => session.identity.role === 'write';
+const writes = matches => {
+  const { role, writePrefixes } = session.identity;
+  return role === 'write' && (writePrefixes.length === 0 || writePrefixes.some(matches));
+};
+
+export const mayWrite = key => writes(prefix => key.startsWith(prefix));
+
+/** Whether the token may write at least one key of a folder. */
+export const mayWriteIn = folder => writes(prefix => folder.startsWith(prefix) || prefix.startsWith(folder));
 
 /** Whether the token allows a key, or every key under a prefix. */
 export const allows = key => session.identity.prefixes.length === 0 || session.identity.prefixes.some(prefix => key.startsWith(prefix));

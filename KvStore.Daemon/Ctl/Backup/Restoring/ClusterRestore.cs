@@ -136,8 +136,9 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
             return [];
         }
 
-        foreach (var change in missing.Select(token => new ChangeRequest.Admit(token)))
+        foreach (var token in missing)
         {
+            var change = await TokenRestore.AdmissionOfAsync(token, client, context);
             await context.Retry.RunAsync(async _ => await client.Admin.ChangeAsync(change, cancellation: context.Interrupted), context.Interrupted);
             HasWritten = true;
         }

@@ -31,9 +31,22 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
             return Print(unchanged, isChanged: false, $"The cluster has the token {name}, so nothing has changed.");
         }
 
-        var reply = await client.Admin.ChangeAsync(new ChangeRequest.Admit(token), cancellation: interrupted);
+        var change = await AdmissionOfAsync(token, client, context);
+        var reply = await client.Admin.ChangeAsync(change, cancellation: interrupted);
         await TokenSurvey.SpreadAsync(client, node => node.Tokens.Any(other => other.Name == name), interrupted);
         return Print(reply, isChanged: true, $"The token {name} works again. No key was changed.");
+    }
+
+    /// <summary>Returns the request that adds a saved token, without the rights that the cluster cannot store.</summary>
+    public static async Task<ChangeRequest> AdmissionOfAsync(AccessToken token, KvClient client, CtlContext context)
+    {
+        if (token.ReadPrefixes.Count == 0) return new ChangeRequest.Admit(token);
+        var topology = await context.Retry.RunAsync(
+            async _ => await client.Admin.TopologyAsync(cancellation: context.Interrupted), context.Interrupted);
+        if (topology.Level.Number >= FeatureLevel.EditableRights) return new ChangeRequest.Admit(token);
+        context.Say($"kvctl: the token {token.Name} loses its read prefixes, which need feature level "
+            + $"{FeatureLevel.EditableRights}. After the upgrade, add them with 'sudo kvctl token update'");
+        return new ChangeRequest.Admit(token with { ReadPrefixes = [] });
     }
 
     private static KvException Refusal(KvError code, string message, string advice) =>
