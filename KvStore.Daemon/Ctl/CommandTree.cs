@@ -38,7 +38,8 @@ internal sealed class CommandTree
         Add(
             HelpHeading.Data, new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(),
             new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(),
-            new SyncCommand(), new EditCommand(), History(), new UndoCommand(), new RollbackCommand(), Conflicts());
+            new SyncCommand(), new CopyCommand(), new EditCommand(), History(), new UndoCommand(),
+            new RollbackCommand(), Conflicts());
         Add(
             HelpHeading.Services, new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(),
             new RunOnceCommand());
@@ -117,6 +118,7 @@ internal sealed class CommandTree
         new TokenCreateCommand(),
         new TokenDeriveCommand(),
         new TokenListCommand(),
+        new TokenUpdateCommand(),
         new TokenRotateCommand(),
         new TokenRevokeCommand(),
     };

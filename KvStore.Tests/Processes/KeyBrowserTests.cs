@@ -66,10 +66,12 @@ public sealed class KeyBrowserTests
         await tab.ShowsAsync("#secret");
     }
 
-    [Test]
-    public async Task A_reader_of_some_prefixes_starts_there_cannot_edit_and_is_signed_out_by_a_revocation()
+    [TestCase("read", "--prefix")]
+    [TestCase("write", "--read-prefix")]
+    public async Task A_reader_of_some_prefixes_starts_there_cannot_edit_and_is_signed_out_by_a_revocation(
+        string role, string option)
     {
-        await using var tab = await SignInAsync("#keys", CreateToken("reader", "--role", "read", "--prefix", "shop/", "--prefix", "other/app"));
+        await using var tab = await SignInAsync("#keys", CreateToken("reader", "--role", role, option, "shop/", "--prefix", "other/app"));
         await tab.ShowsAsync(Names, "other/app", "shop/");
         await tab.ClickAsync(Names, "shop/");
         await tab.ClickAsync(Names, "1");

@@ -4,7 +4,6 @@ using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -55,11 +54,9 @@ internal sealed class SyncCommand : CtlCommand
     {
         var (prefix, prunes) = (RawArguments.ToBytes(parse.GetRequiredValue(_prefix)), parse.GetValue(_prune));
         var (isPlan, asks) = (parse.GetValue(_plan.Plan) || parse.GetValue(_check), !parse.GetValue(_plan.Yes));
-        KeyPrefix.RefuseWildcard(prefix);
 
         // The keys of etcd need not begin with a separator.
-        if (KeyPrefix.EndsWithinName(prefix) && (prunes || !EtcdKeys.Prefix.SequenceEqual(prefix)))
-            throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
+        if (prunes || !EtcdKeys.Prefix.SequenceEqual(prefix)) KeyPrefix.RequireSeparator(prefix);
         var source = new SyncSource(parse.GetRequiredValue(_source), prefix, context)
         {
             Format = parse.GetValue(_format),

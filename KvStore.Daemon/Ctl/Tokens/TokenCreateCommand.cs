@@ -14,11 +14,7 @@ internal sealed class TokenCreateCommand : AdminCommand
 {
     private readonly Argument<string> _name =
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
-    private readonly Option<AccessRole> _role =
-        Parameters.Word("--role", "ROLE", "monitor (status only), read, write (default), or backup (read, and save snapshots)",
-        "monitor, read, write or backup",
-        (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenText.WordOf(role) == word, AccessRole.Write);
-    private readonly Option<string[]> _prefixes = Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
+    private readonly RightsOptions _rights = new("write (default)");
     private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");
     private readonly Option<string?> _secretFile = Parameters.Text(
         "--secret-file", "FILE", "derive the token's secret from NAME and this file, such as the output of 'kvctl cluster new-secret', instead of drawing it");
@@ -27,30 +23,26 @@ internal sealed class TokenCreateCommand : AdminCommand
     public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix {shop}/")
     {
         Arguments.Add(_name);
-        _role.CompletionSources.Clear();
-        _role.CompletionSources.Add([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]);
-        AddOptions(_role, _prefixes, _expires, _secretFile, _ifAbsent);
+        AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _expires, _secretFile, _ifAbsent);
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        if (parse.GetValue(_role) is AccessRole.Monitor or AccessRole.Backup && parse.GetValue(_prefixes) is [_, ..])
-            throw new UsageException("--prefix needs the role read or write, because a monitor reads no keys, and a backup all");
         var (name, file) = (parse.GetRequiredValue(_name), parse.GetValue(_secretFile));
         if (name == AccessToken.Anybody && file is not null) throw new UsageException($"the token {name} has no secret: leave out --secret-file");
         var secret = name == AccessToken.Anybody ? [] : file is null ? TokenLine.DrawSecret() : TokenLine.SecretOf(name, file);
+        var unlimited = new AccessToken(name, AccessRole.Write) { Hash = AccessToken.HashOf(secret) };
+        var token = _rights.ApplyTo(unlimited, parse);
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
         if (parse.GetValue(_expires) is not null && client.ClusterTimeMs == 0)
             throw new KvException(KvError.Unavailable, "the node does not know the cluster time yet", Outcome.NotApplied) { Advice = "try again in a moment" };
-        var token = new AccessToken(name, parse.GetValue(_role))
-        {
-            Prefixes = [.. parse.GetValue(_prefixes)!.Select(prefix => (ReadOnlyMemory<byte>)RawArguments.ToBytes(prefix))],
-            Hash = AccessToken.HashOf(secret),
-            EndsMs = parse.GetValue(_expires) is { } life ? client.ClusterTimeMs + (ulong)life.TotalMilliseconds : 0,
-        };
+        if (parse.GetValue(_expires) is { } life)
+            token = token with { EndsMs = client.ClusterTimeMs + (ulong)life.TotalMilliseconds };
+        if (token.ReadPrefixes.Count > 0)
+            await RightsOptions.RequireSupportAsync(client, "read prefixes", context.Interrupted);
         if (known.Tokens.FirstOrDefault(other => other.Name == name) is { } existing)
         {
             if (!parse.GetValue(_ifAbsent)) throw Exists(name, "");
@@ -73,24 +65,25 @@ internal sealed class TokenCreateCommand : AdminCommand
     private static async Task ConfirmAsync(CtlContext context, KvClient client, AccessToken existing, AccessToken asked, byte[]? secret)
     {
         if (existing.Role != asked.Role) throw Exists(asked.Name, $", with the role {TokenText.WordOf(existing.Role)}");
-        if (!PrefixesOf(existing).SetEquals(PrefixesOf(asked))) throw Exists(asked.Name, ", with other prefixes");
+        if (!existing.HasRightsOf(asked)) throw Exists(asked.Name, ", with other prefixes");
         if (existing.EndsMs == 0 != (asked.EndsMs == 0)) throw Exists(asked.Name, existing.EndsMs == 0 ? ", and never expires" : ", and expires");
         if (existing.EndsMs != 0 && existing.EndsMs <= client.ClusterTimeMs) throw Exists(asked.Name, ", and has expired");
         if (secret is not null && !existing.Has(asked.Hash.Span)) throw Exists(asked.Name, ", with another secret");
         var line = secret is null ? null : TokenLine.Of(client, await client.Admin.TopologyAsync(cancellation: context.Interrupted), asked.Name, secret);
         context.Print(TokenDocument.Json(existing, use: null, line).Flag("changed", false), line is null ? "" : line + "\n");
         if (!context.Settings.Json) context.Say($"The token {asked.Name} exists already, so nothing has changed.");
-
-        static HashSet<string> PrefixesOf(AccessToken token) => [.. token.Prefixes.Select(prefix => Convert.ToHexString(prefix.Span))];
     }
 
     private static KvException Exists(string name, string how) =>
         new(KvError.InvalidRequest, $"a token named {name} already exists{how}", Outcome.NotApplied) { Advice = AdviceForExisting(name) };
 
     /// <summary>The token for callers without a secret has none to rotate.</summary>
-    private static string AdviceForExisting(string name) => name == AccessToken.Anybody
-        ? $"to change what it allows, first run 'sudo kvctl token revoke {name}'; that disconnects all clients without a token"
-        : $"'sudo kvctl token rotate {name}' prints a new connection string, and the old one keeps working. For other permissions, use another name";
+    private static string AdviceForExisting(string name)
+    {
+        var update = $"'sudo kvctl token update {name}' changes what it allows";
+        var rotate = $"'sudo kvctl token rotate {name}' prints a new connection string, and the old one keeps working";
+        return name == AccessToken.Anybody ? update : $"{rotate}. {update}";
+    }
 
     /// <summary>Creates the anonymous token. It has no secret, so there is no connection string to print.</summary>
     private static async Task AdmitAnybodyAsync(CtlContext context, KvClient client, AccessToken token, bool wasOpen)
@@ -106,7 +99,7 @@ internal sealed class TokenCreateCommand : AdminCommand
 
         context.Print(
             TokenDocument.Json(token, use: null, line: null).Flag("changed", true),
-            $"Clients without a token may now {TokenText.WordOf(token.Role)}{TokenDocument.KeysOf(token)}. To undo, "
+            $"Clients without a token may now {TokenDocument.RightsOf(token)}. To undo, "
             + $"run 'sudo kvctl token revoke {token.Name}'.\n");
     }
 }

@@ -51,6 +51,24 @@ internal sealed class ClientCertificateTests
         (await RefusalOf(again.GetAsync("two/k"))).ShouldStartWith($"{Refused} names the token app.two, which is unknown, revoked or expired");
     }
 
+    [Test]
+    public async Task A_certificate_follows_an_update_of_its_token()
+    {
+        _cluster.Secret("updated", "--prefix", "{etcd}own/");
+        using var etcd = Connect(_authority, "updated");
+        (await RefusalOf(etcd.GetAsync("shared/k"))).ShouldEndWith("permission denied");
+        _cluster.Done("token", "update", "updated", "--read-prefix", "{etcd}shared/");
+        (await RefusalOf(etcd.PutAsync("shared/k"))).ShouldEndWith("permission denied");
+        var (stream, created) = await etcd.WatchAsync(Watch("shared/k"));
+        using var watch = stream;
+        created.Canceled.ShouldBeFalse();
+
+        _cluster.Done("token", "update", "updated", "--no-read-prefix");
+        await MustBeDisconnectedAsync(watch.NextAsync());
+        using var again = Connect(_authority, "updated");
+        (await RefusalOf(again.GetAsync("shared/k"))).ShouldEndWith("permission denied");
+    }
+
     [TestCase("system:node:a", "system_3Anode_3Aa")]
     [TestCase("Jörg ~@b", "J_C3_B6rg_20_7E_40b")]
     public async Task A_common_name_with_other_characters_has_a_token_that_the_refusal_names(string name, string token)

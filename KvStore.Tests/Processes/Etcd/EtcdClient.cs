@@ -61,6 +61,10 @@ internal sealed class EtcdClient(string url, SocketsHttpHandler? handler = null)
         return $"{status.StatusCode}: {status.Detail}";
     }
 
+    /// <summary>A node that ends a connection answers its calls first, unless that takes more than a second.</summary>
+    public static async Task MustBeDisconnectedAsync(Task call) =>
+        (await RefusalOf(call)).ShouldMatch("^Unavailable|server closed the connection");
+
     public Task<RangeResponse> SendAsync(RangeRequest request) => CallAsync<RangeResponse>("KV/Range", request);
 
     public Task<PutResponse> SendAsync(PutRequest request) => CallAsync<PutResponse>("KV/Put", request);

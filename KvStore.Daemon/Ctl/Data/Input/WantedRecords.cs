@@ -4,9 +4,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Data.Input;
 
 /// <summary>The records of a source, in memory. Of two with the same key, the later one counts.</summary>
-internal sealed class WantedRecords
+internal sealed class WantedRecords(long maxBytes = 256 << 20)
 {
-    private const long MaxBytes = 256 << 20;
     private const int BytesPerRecord = 256;
 
     private readonly Dictionary<ReadOnlyMemory<byte>, WriteOperation> _puts = new(KeyComparer.Instance);
@@ -26,7 +25,7 @@ internal sealed class WantedRecords
     /// <summary>Counts an item of the source towards the limit.</summary>
     public void Charge(int bytes)
     {
-        if ((_bytes += BytesPerRecord + bytes) > MaxBytes)
-            throw new FormatException($"the source takes more than {MaxBytes >> 20} MiB, which is too much to compare: split it");
+        if ((_bytes += BytesPerRecord + bytes) > maxBytes)
+            throw new FormatException($"the source takes more than {maxBytes >> 20} MiB, which is too much to compare: split it");
     }
 }

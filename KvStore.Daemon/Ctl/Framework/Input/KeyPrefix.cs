@@ -19,6 +19,14 @@ internal static class KeyPrefix
             throw new UsageException($"the prefix '{KeyText.Display(prefix)}' takes no wildcards: leave out the *");
     }
 
+    /// <exception cref="UsageException">The prefix ends with a star, or within a name.</exception>
+    public static void RequireSeparator(ReadOnlySpan<byte> prefix)
+    {
+        RefuseWildcard(prefix);
+        if (!EndsWithinName(prefix)) return;
+        throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
+    }
+
     /// <summary>Returns the warning for a prefix that also covers longer names, or null. The prefix user/4 covers user/42.</summary>
     /// <param name="keys">Keys with the prefix, among which it looks for an example.</param>
     public static string? OpenEndOf(byte[] prefix, IEnumerable<byte[]> keys)

@@ -62,5 +62,5 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
     public DocumentWriter Json() => Fields.Json(Schema, this);
 
     public static string JsonSchema() => Fields.JsonSchema(
-        Schema, "The changes of a sync, an edit, an undo or a rollback, or the dry run of an import.");
+        Schema, "The changes of a sync, a copy, an edit, an undo or a rollback, or the dry run of an import.");
 }

@@ -18,6 +18,7 @@ internal static class TokenDocument
             "its role; write and backup include read")
         .Add("prefixes", s_prefix.List, row => row.Token.Prefixes,
             "the prefixes that the token is restricted to; empty: all keys")
+        .Add("read_prefixes", s_prefix.List, row => row.Token.ReadPrefixes, "further prefixes, which it may only read")
         .Add("expires_at", Shape.OptionalMoment, row => row.Token.EndsMs, "when it expires; null: never")
         .Add("connections", Shape.Integer.OrNull(), row => row.Use?.Connections,
             "number of connections that use it; null if they were not counted")
@@ -38,15 +39,19 @@ internal static class TokenDocument
         var old = use.Outdated > 0
             ? $", {use.Outdated} with an old connection string"
             : isComplete && token.IsBeingReplaced ? ", none with an old connection string" : "";
-        return $"{token.Name}: {TokenText.WordOf(token.Role)}{KeysOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} "
+        return $"{token.Name}: {RightsOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} "
             + $"{(use.Connections == 1 ? "connection" : "connections")}{old}\n";
     }
 
-    /// <summary>The keys that it allows. Empty: all.</summary>
-    public static string KeysOf(AccessToken token) =>
-        token.Prefixes.Count == 0 ? "" : $" {string.Join(", ", token.Prefixes.Select(prefix => KeyText.Display(prefix.ToArray())))}";
+    /// <summary>The role and the prefixes, such as "write a/, b/ and read c/".</summary>
+    public static string RightsOf(AccessToken token) => TokenText.WordOf(token.Role)
+        + (token.Prefixes.Count == 0 ? "" : $" {ListOf(token.Prefixes)}")
+        + (token.ReadPrefixes.Count == 0 ? "" : $" and read {ListOf(token.ReadPrefixes)}");
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "A client access token.",
-        new Field("changed", Shape.Flag, "only from 'token create': false if --if-absent found the token as asked"));
+        new Field("changed", Shape.Flag, "only from 'token create' and 'token update': false if it was as asked"));
+
+    private static string ListOf(IEnumerable<ReadOnlyMemory<byte>> prefixes) =>
+        string.Join(", ", prefixes.Select(prefix => KeyText.Display(prefix.Span)));
 }

@@ -1,0 +1,119 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Queries;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>`copy FROM TO`: copies the records under one prefix to another.</summary>
+internal sealed class CopyCommand : CtlCommand
+{
+    private const int MaxBytes = 64 << 20;
+
+    private readonly Argument<string> _from = Parameters.Name("FROM", "prefix of the keys to copy");
+    private readonly Argument<string> _to = Parameters.Name("TO", "prefix that replaces FROM in each key");
+    private readonly Option<bool> _overwrite = Parameters.Flag("--overwrite", "replace records under TO that differ");
+    private readonly PlanOptions _plan = new();
+
+    public CopyCommand() : base("copy", "copy the keys under a prefix to another", "kvctl copy shop/ '{shop}/' --plan")
+    {
+        Arguments.Add(_from);
+        Arguments.Add(_to);
+        AddOptions(_overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes);
+    }
+
+    public override string Details =>
+        $"It copies up to {MaxBytes >> 20} MiB, keeps expiry times, leaves out records with a lease, and deletes nothing. "
+        + "To move keys, stop their writers, copy them, and run 'kvctl delete --prefix'.";
+
+    public override WriteOrigin OriginOf(ParseResult parse) => WriteOrigin.Manual("");
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var from = PrefixOf(parse.GetRequiredValue(_from));
+        var to = PrefixOf(parse.GetRequiredValue(_to));
+        if (from.AsSpan().StartsWith(to) || to.AsSpan().StartsWith(from))
+            throw new UsageException("FROM and TO overlap: choose prefixes of which neither begins with the other");
+        var isPlan = parse.GetValue(_plan.Plan);
+        var asks = !parse.GetValue(_plan.Yes);
+        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks && !isPlan);
+
+        context.RetryBriefly();
+        await using var client = await context.ConnectAsync();
+        await ClusterSurvey.AwaitMergesAsync(client, context);
+        var wanted = await LoadAsync(client, from, to, context);
+
+        // The plan masks a value by its new key, which may no longer suggest a secret.
+        var detail = _plan.DetailOf(parse, context);
+        var plan = new KeyPlan(detail == PlanDetail.MaskedValues && SecretKeys.Matches(from) ? PlanDetail.Keys : detail);
+        await plan.ReadAsync(client, wanted.Select(put => put.Key), context);
+        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+        if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
+        return await new PlanRun(client, plan, to, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
+    }
+
+    private static byte[] PrefixOf(string word)
+    {
+        var prefix = RawArguments.ToBytes(word);
+        if (!EtcdKeys.Prefix.SequenceEqual(prefix)) KeyPrefix.RequireSeparator(prefix);
+        return prefix;
+    }
+
+    /// <summary>Returns the records of the source, with their new keys.</summary>
+    private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(
+        KvClient client, byte[] from, byte[] to, CtlContext context)
+    {
+        var wanted = new WantedRecords(MaxBytes);
+        var leased = 0L;
+        var scan = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = from, LimitRecords = Limits.ScanRecords };
+        try
+        {
+            await foreach (var page in context.ScanAsync(client, scan))
+            {
+                foreach (var record in page.Records)
+                {
+                    if (record.Lease != 0) leased++;
+                    else wanted.Add(PutOf(record, [.. to, .. record.Key.Span[from.Length..]]));
+                }
+            }
+        }
+        catch (FormatException tooLarge)
+        {
+            throw Refusal(KvError.TooLarge, tooLarge.Message, "copy one folder at a time: 'kvctl du' shows their sizes");
+        }
+
+        if (leased > 0) context.Say($"kvctl: records that are left out for their lease: {HumanText.Count(leased)}");
+        if (leased > 0 || wanted.Puts.Count > 0) return wanted.Puts;
+        throw Refusal(KvError.NotFound, $"no key begins with '{KeyText.Display(from)}'", "'kvctl du' lists the prefixes");
+    }
+
+    private static WriteOperation PutOf(in ScanRecord record, byte[] key)
+    {
+        if (key.Length <= Limits.KeyBytes)
+            return new WriteOperation(WriteKind.Put, key, record.Value) { ExpiresAtMs = record.ExpiresAtMs ?? 0 };
+        throw Refusal(
+            KvError.TooLarge,
+            $"the key '{EscapedText.Shortened(KeyText.Display(key))}' would have more than {Limits.KeyBytes} bytes",
+            "choose a shorter prefix");
+    }
+
+    private static KvException Occupied(KeyPlan plan)
+    {
+        var first = plan.Keys.First(key => plan.ConditionOf(key.Span)?.Kind != ConditionKind.IfAbsent);
+        var more = plan.Counts.Replaced > 1 ? $" and {HumanText.Count(plan.Counts.Replaced - 1)} more" : "";
+        return Refusal(
+            KvError.ConditionFailed,
+            $"the copy would replace '{KeyText.Display(first.Span)}'{more}, so nothing was copied",
+            "--overwrite allows that, and with --plan it lists the changes");
+    }
+
+    private static KvException Refusal(KvError code, string message, string advice) =>
+        new(code, message, Outcome.NotApplied) { Advice = advice };
+}

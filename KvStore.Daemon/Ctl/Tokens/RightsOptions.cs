@@ -1,0 +1,72 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Tokens;
+
+/// <summary>The options that set the rights of a token.</summary>
+internal sealed class RightsOptions
+{
+    /// <param name="write">How the help names the role write.</param>
+    public RightsOptions(string write)
+    {
+        Role = Parameters.Word<AccessRole?>(
+            "--role", "ROLE", $"monitor (status only), read, {write}, or backup (read, and save snapshots)",
+            "monitor, read, write or backup", TryParseRole, otherwise: null);
+        Role.CompletionSources.Clear();
+        Role.CompletionSources.Add([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]);
+    }
+
+    public Option<AccessRole?> Role { get; }
+
+    public Option<string[]> Prefixes { get; } =
+        Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
+
+    public Option<string[]> ReadPrefixes { get; } =
+        Parameters.Repeated("--read-prefix", "PREFIX", "beside --prefix: also let it read keys with this prefix");
+
+    /// <summary>An older node would take the request for malformed, and name no remedy.</summary>
+    /// <exception cref="KvException">A member may run an older release.</exception>
+    public static async Task RequireSupportAsync(KvClient client, string feature, CancellationToken interrupted)
+    {
+        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
+        topology.Level.RequireSupport(FeatureLevel.EditableRights, feature);
+    }
+
+    /// <summary>Returns the token with what the options name. The rest stays.</summary>
+    /// <exception cref="UsageException">The role takes no prefixes.</exception>
+    /// <exception cref="KvException">No token can have the resulting prefixes.</exception>
+    public AccessToken ApplyTo(AccessToken token, ParseResult parse)
+    {
+        var result = token with
+        {
+            Role = parse.GetValue(Role) ?? token.Role,
+            Prefixes = BytesOf(parse.GetValue(Prefixes)) ?? token.Prefixes,
+            ReadPrefixes = BytesOf(parse.GetValue(ReadPrefixes)) ?? token.ReadPrefixes,
+        };
+        if (result is { Role: AccessRole.Monitor or AccessRole.Backup, Prefixes.Count: > 0 })
+        {
+            throw new UsageException(
+                "--prefix needs the role read or write, because a monitor reads no keys, and a backup all"
+                + (token.Prefixes.Count > 0 ? ". --all-keys removes the token's prefixes" : ""));
+        }
+
+        // This is the refusal of a node, so that the exit status does not depend on who notices the fault.
+        return result.FaultOfPrefixes() is { } fault
+            ? throw new KvException(KvError.InvalidRequest, fault, Outcome.NotApplied)
+            : result;
+    }
+
+    private static ReadOnlyMemory<byte>[]? BytesOf(string[]? words) =>
+        words is [_, ..] ? [.. words.Select(word => (ReadOnlyMemory<byte>)RawArguments.ToBytes(word))] : null;
+
+    private static bool TryParseRole(string word, out AccessRole? role)
+    {
+        var isRole = Enum.TryParse(word, ignoreCase: true, out AccessRole parsed) && Enum.IsDefined(parsed);
+        role = parsed;
+        return isRole && TokenText.WordOf(parsed) == word;
+    }
+}
