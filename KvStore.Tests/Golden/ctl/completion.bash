@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -72,6 +72,7 @@ _kvctl() {
         --lost) _kvctl_offer nodes; return ;;
         --only-token) return ;;
         --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
+        --read-prefix) _kvctl_offer keys; return ;;
         --expires) return ;;
         --secret-file) return ;;
         --members) return ;;
@@ -93,7 +94,7 @@ _kvctl() {
         --partition) return ;;
     esac
     case "$path" in
-        '') words='put get delete add scan batch outcome export import sync edit history undo rollback conflicts exec watch lock register run-once cluster op node snapshot token explain top du leases doctor check bench repair gc help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
+        '') words='put get delete add scan batch outcome export import sync copy edit history undo rollback conflicts exec watch lock register run-once cluster op node snapshot token explain top du leases doctor check bench repair gc help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --yes --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --age-identity --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --yes --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -104,6 +105,7 @@ _kvctl() {
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --show-secrets --format --message --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'copy') words='--overwrite --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --show-secrets --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --show-secrets --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -162,10 +164,11 @@ _kvctl() {
         'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot copy') words='--keep --track --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token') words='create derive list rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token create') words='--role --prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token') words='create derive list update rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token update') words='--role --prefix --read-prefix --no-read-prefix --all-keys --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token rotate') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token revoke') words='--if-present --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -179,7 +182,7 @@ _kvctl() {
         'gc') words='why forget --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc why') asks=keys words='--key-base64 --partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'help') words='add batch bench check cluster completion conflicts delete doctor du edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top undo version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'help') words='add batch bench check cluster completion conflicts copy delete doctor du edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top undo version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'schema') words='kvd.accept/1 kvd.activity/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.command/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.sizes/1 kvd.snapshot-chain/1 kvd.snapshot-copy/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.undo-plan/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
