@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Clients;
 using KvStore.Tests.Systemd;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -64,12 +65,12 @@ internal sealed class HttpHowToTests
     {
         Require(tool);
         Run($"cp '{SourceFiles.Root}'/packaging/clients/kvd.* .");
-        var page = tool == "curl" ? _page : new HowTo("use-python-and-node.md");
+        var example = tool == "curl" ? _page[file] : ClientExample.WithUrls(file);
         foreach (var via in Enum.GetValues<Via>())
         {
             Connect(via);
             Operate("delete", "{shop}/news");
-            File.WriteAllText(Path.Combine(_directory, file), Localized(page[file]).Replace("kvd-client", "./kvd.mjs"));
+            File.WriteAllText(Path.Combine(_directory, file), Localized(example));
             Run(command, onScan: () =>
             {
                 Operate("get", "{shop}/motd", "--quorum").Out.Trim().ShouldBe(replaced);

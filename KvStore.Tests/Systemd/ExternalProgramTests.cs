@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes.Clients;
 using KvStore.Tests.Processes.Etcd;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -130,21 +131,25 @@ internal sealed class ExternalProgramTests
     }
 
     /// <param name="authority">The example's words for kvd's CA. Behind nginx, the trust store replaces them.</param>
-    [TestCase("use-the-http-api.md", "sh -e", "example.sh", "--cacert ca.pem")]
-    [TestCase("use-python-and-node.md", "python3", "example.py", ", ca_file=\"ca.pem\"")]
-    [TestCase("use-python-and-node.md", Node, "example.mjs", ", ca: readFileSync(\"ca.pem\")")]
-    public void An_HTTP_client_reaches_the_nodes_and_nginx(string page, string program, string file, string authority)
+    [TestCase("sh -e", "example.sh", "--cacert ca.pem")]
+    [TestCase("python3", "example.py", ", ca_file=\"ca.pem\"")]
+    [TestCase(Node, "example.mjs", ", ca: readFileSync(\"ca.pem\")")]
+    public void An_HTTP_client_reaches_the_nodes_and_nginx(string program, string file, string authority)
     {
         foreach (var name in (string[])["kvd.py", "kvd.mjs"])
             Client.Install($"/srv/shop/{name}", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
-        var direct = new HowTo(page)[file].Replace("kvd-client", "./kvd.mjs").Replace("wait=30s", "wait=100ms");
+        var isCurl = file == "example.sh";
+        var direct = isCurl
+            ? new HowTo("use-the-http-api.md")[file].Replace("wait=30s", "wait=100ms")
+            : ClientExample.WithUrls(file);
+        string[] withString = isCurl ? [] : [ClientExample.Of(file)];
         direct.ShouldContain(authority);
         var proxied = Hosts.Aggregate(direct, (text, host) => text.Replace($"{host.Name}:7402", "kv.example.com"));
-        foreach (var example in (string[])[direct, proxied.Replace(authority, "")])
+        foreach (var example in (string[])[direct, proxied.Replace(authority, ""), .. withString])
         {
             Hosts[0].Run("kvctl put {shop}/motd stale");
             Client.Install($"/srv/shop/{file}", example);
-            Client.Run($"cd /srv/shop; {AsUser} {program} {file}").ShouldContain("book");
+            Client.Run($"cd /srv/shop; KVCTL_TOKEN_FILE=shop.token {AsUser} {program} {file}").ShouldContain("book");
             Hosts[0].Run("kvctl get {shop}/motd --quorum").ShouldBeOneOf("welcome", "hello again");
         }
     }

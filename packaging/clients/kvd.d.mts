@@ -36,9 +36,9 @@ export type Add = { op: "add"; value?: Amount | `${bigint}`; min?: Amount | `${b
 export type Operation = Put | Delete | Add | Check;
 
 export interface ClientOptions {
-  /** The output of `kvctl token create`. */
+  /** For URLs: the output of `kvctl token create`. */
   token?: string;
-  /** The output of `kvctl cluster ca`. By default, the process's certificate authorities are trusted. */
+  /** For URLs: the output of `kvctl cluster ca`. By default, the process's certificate authorities are trusted. */
   ca?: Value;
   /** A request tries the nodes in turn for so long, each for a third of that. The default is 15,000. */
   timeoutMs?: number;
@@ -47,6 +47,17 @@ export interface ClientOptions {
 export interface Abortable {
   /** The call then throws the signal's reason. An aborted write may still take effect. */
   signal?: AbortSignal;
+}
+
+export interface ReadOptions extends Abortable {
+  /** The read then needs no majority. In a watch, this holds for the first result. */
+  staleOk?: boolean;
+}
+
+/** A result of a watch. */
+export interface Records extends Map<string, KvdRecord> {
+  /** If it is true, the watch yields again as soon as a quorum answers. */
+  readonly stale?: boolean;
 }
 
 export interface PutOptions extends Abortable {
@@ -107,12 +118,14 @@ export class KvdError extends Error {
 }
 
 export class KvdRecord {
-  constructor(key: string, value: Uint8Array, revision: string, lease?: string | null);
+  constructor(key: string, value: Uint8Array, revision: string, lease?: string | null, stale?: boolean);
   key: string;
   value: Uint8Array;
   revision: string;
   /** The id of the lease with which the record ends. */
   lease: string | null;
+  /** True if a read with `staleOk` has reached no primary, so that the record may be out of date. */
+  stale?: boolean;
   get text(): string;
   /** An operation that fails its batch if the record has changed. */
   get check(): Check;
@@ -120,13 +133,14 @@ export class KvdRecord {
 
 /** Create one and share it. Writes are strong and apply at most once. Reads use a quorum. */
 export class Client {
-  constructor(urls: string[], options?: ClientOptions);
+  /** Takes a connection string, or a list of URLs. Without either, the client finds the string as kvctl does. */
+  constructor(urls?: string | string[], options?: ClientOptions);
 
   /** Returns null if the key has no record. */
-  get(key: string, options?: Abortable): Promise<KvdRecord | null>;
+  get(key: string, options?: ReadOptions): Promise<KvdRecord | null>;
 
   /** Returns a record or null for each key. Up to 1,000 keys with one {hash tag} are read at one moment. */
-  getMany(keys: readonly string[], options?: Abortable): Promise<(KvdRecord | null)[]>;
+  getMany(keys: readonly string[], options?: ReadOptions): Promise<(KvdRecord | null)[]>;
 
   /** Returns the new revision. */
   put(key: string, value: Value, options?: PutOptions): Promise<string>;
@@ -147,10 +161,10 @@ export class Client {
   batch(operations: readonly Operation[], options?: Abortable): Promise<boolean>;
 
   /** Yields the records with a prefix, in key order. */
-  scan(prefix: string, options?: Abortable): AsyncGenerator<KvdRecord, void>;
+  scan(prefix: string, options?: ReadOptions): AsyncGenerator<KvdRecord, void>;
 
   /** Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage. */
-  watch(prefix: string, options?: Abortable): AsyncGenerator<Map<string, KvdRecord>, void>;
+  watch(prefix: string, options?: ReadOptions): AsyncGenerator<Records, void>;
 
   /**
    * Acquires a lock, runs the work, releases the lock, and returns the work's result.

@@ -2,13 +2,15 @@
 // kvd.d.mts has the types, and describes each method. The guide is docs/how-to/use-python-and-node.md. MIT licence.
 
 import { Buffer } from "node:buffer";
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import dns from "node:dns";
+import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import { isIP } from "node:net";
 import { hostname, uptime } from "node:os";
-import { emitWarning, platform } from "node:process";
+import { emitWarning, env, platform } from "node:process";
+import * as tls from "node:tls";
 
 export const version = "0.5.0";
 
@@ -37,6 +39,11 @@ const IDLE_MS = 4000;
 const HEAD_START_MS = 250;
 /** How often a holder looks whether its host was suspended. */
 const LOOK_MS = 200;
+/** A node ends a TLS handshake after this time. */
+const HANDSHAKE_MS = 5000;
+/** An idempotency id outlasts its request by this margin. A reading of the cluster's time is used for as long. */
+const ID_MARGIN_MS = 60_000;
+const UUID_MS = 3_600_000;
 /** The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1". */
 const SCHEMAS = new Map([
   ["GET keys", "kvd.scan/1"], ["POST get", "kvd.read/1"],
@@ -46,8 +53,24 @@ const KEY_BYTES = 4096;
 const KEYS_PER_GET = 1000;
 const DAY_MS = 86_400_000;
 const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
-const FOREIGN = "but not an answer of kvd: check the URL, and any proxy on the way";
-const UNTRUSTED = "The option ca, or the file in NODE_EXTRA_CA_CERTS, must have the output of 'kvctl cluster ca'";
+const TOKEN_FILE_BYTES = 64 << 10;
+const ALPN = "kvd-http/1";
+const PORTS = "A URL needs the port of the HTTP API, usually 7402. For port 7400, pass the connection string instead";
+const FOREIGN = `but not an answer of kvd: check the URL, and any proxy on the way. ${PORTS}`;
+const UNTRUSTED = "The option ca, or the file in NODE_EXTRA_CA_CERTS, must have the output of 'kvctl cluster ca', "
+  + `or the port is wrong. ${PORTS}`;
+const DATA_PORT = "A connection string needs the data port of a secured cluster, usually 7400";
+const OTHER_KEY = "the server does not have the key of the connection string. Check its hosts and ports. "
+  + "After a rotation of the cluster key, use the string that 'kvctl token rotate' has printed";
+const OLD_NODE = "the node takes no connection string from this client: upgrade it to kvd 0.5.0 or later, "
+  + "or pass the URLs of its HTTP API";
+const SOURCES = "pass the kvd:// connection string that 'kvctl token create' prints, "
+  + 'or a list of URLs such as ["http://127.0.0.1:7402"]';
+/** The servers that must not get the token. If all are such, a request fails with this code and status. */
+const WRONG_SERVERS = [
+  { reason: OTHER_KEY, code: "unauthorized", status: 401 },
+  { reason: OLD_NODE, code: "unsupported_version", status: 501 },
+];
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -56,9 +79,11 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * @typedef {import("./kvd.mjs").Value} Value
  * @typedef {import("./kvd.mjs").Encoded} Encoded
  * @typedef {import("./kvd.mjs").Abortable} Abortable
+ * @typedef {import("./kvd.mjs").ReadOptions} ReadOptions
  * @typedef {import("./kvd.mjs").PutOptions} PutOptions
  * @typedef {import("./kvd.mjs").LeaseOptions} LeaseOptions
  * @typedef {import("node:net").LookupFunction} LookupFunction
+ * @typedef {(failure: Error | null, socket?: tls.TLSSocket) => void} Connected
  * @typedef {Record<string, string | number | Uint8Array | null>} Query
  * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Response
  * @typedef {(host: string, options: dns.LookupOptions,
@@ -95,11 +120,12 @@ export class KvdError extends Error {
 
 export class KvdRecord {
   /** @param {string} key @param {Uint8Array} value @param {string} revision @param {string | null} lease */
-  constructor(key, value, revision, lease = null) {
+  constructor(key, value, revision, lease = null, stale = false) {
     this.key = key;
     this.value = value;
     this.revision = revision;
     this.lease = lease;
+    this.stale = stale;
   }
 
   get text() {
@@ -116,28 +142,28 @@ export class KvdRecord {
 export class Client {
   #nodes;
 
-  /** @param {string[]} urls @param {import("./kvd.mjs").ClientOptions} options */
+  /** @param {string | string[]} [urls] @param {import("./kvd.mjs").ClientOptions} options */
   constructor(urls, options = {}) {
     const { token, ca, timeoutMs = 15_000 } = only(options, "token", "ca", "timeoutMs");
     this.#nodes = new Nodes(urls, token, ca, milliseconds("timeoutMs", timeoutMs, 1));
   }
 
-  /** @param {string} key @param {Abortable} options */
+  /** @param {string} key @param {ReadOptions} options */
   async get(key, options = {}) {
-    const { signal } = only(options, "signal");
-    return get(this.#nodes.queued, keyBytes(key), { signal });
+    const { signal, read } = readOptions(options);
+    return get(this.#nodes.queued, keyBytes(key), { signal }, read);
   }
 
-  /** @param {readonly string[]} keys @param {Abortable} options */
+  /** @param {readonly string[]} keys @param {ReadOptions} options */
   async getMany(keys, options = {}) {
-    const { signal } = only(options, "signal");
+    const { signal, read } = readOptions(options);
     if (!Array.isArray(keys)) throw new TypeError("keys must be an array");
     const wanted = keys.map(key => ({ key: field(keyBytes(key)) }));
     const records = [];
     for (let first = 0; first < wanted.length; first += KEYS_PER_GET) {
       const part = wanted.slice(first, first + KEYS_PER_GET);
       const body = valueBytes(JSON.stringify(part));
-      const reply = await this.#nodes.queued("POST", "get", { read: "quorum" }, { body, signal, lines: part.length });
+      const reply = await this.#nodes.queued("POST", "get", { read }, { body, signal, lines: part.length });
       records.push(...reply.documents.map(line => line.found ? recordOf(line) : null));
     }
     return records;
@@ -185,10 +211,10 @@ export class Client {
     return await unlessConditionFails(this.#write("POST", "batch", {}, request)) !== null;
   }
 
-  /** @param {string} prefix @param {Abortable} options */
+  /** @param {string} prefix @param {ReadOptions} options */
   async *scan(prefix, options = {}) {
-    const { signal } = only(options, "signal");
-    const query = { prefix: prefixBytes(prefix), read: "quorum" };
+    const { signal, read } = readOptions(options);
+    const query = { prefix: prefixBytes(prefix), read };
     /** @type {string | null} */
     let cursor = null;
     do {
@@ -199,10 +225,10 @@ export class Client {
     } while (cursor !== null);
   }
 
-  /** @param {string} prefix @param {Abortable} options */
+  /** @param {string} prefix @param {ReadOptions} options */
   async *watch(prefix, options = {}) {
-    const { signal } = only(options, "signal");
-    const query = { prefix: prefixBytes(prefix), limit: 10_000, read: "quorum" };
+    const { signal, read } = readOptions(options);
+    const query = { prefix: prefixBytes(prefix), limit: 10_000, read };
     let last = null;
     /** @type {RequestOptions} */
     let known = {};
@@ -211,10 +237,12 @@ export class Client {
       const records = new Map();
       /** @type {Reply} */
       let reply;
+      const staleOk = query.read === "local";
       try {
         reply = await this.#nodes.request("GET", "keys", query, { ...known, signal });
         if (reply.status === 304) continue;
-        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal }) : reply.documents.map(recordOf);
+        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal, staleOk })
+          : reply.documents.map(recordOf);
         for await (const record of all) records.set(record.key, record);
       } catch (error) {
         if (last === null || !hasStatus(error, TRANSIENT)) throw error;
@@ -222,9 +250,14 @@ export class Client {
       }
       // A node can wait for only one page. So a larger prefix is polled.
       const isLarge = reply.headers["kvd-cursor"] !== undefined;
-      known = isLarge ? {} : { headers: { "If-None-Match": reply.headers.etag ?? "" }, waitMs: POLL_MS };
-      const state = JSON.stringify([...records.values()].map(record => [record.key, record.revision]));
-      if (state !== last) yield records;
+      // A node of 0.4.0 does not send the header.
+      const stale = staleOk && (reply.headers["kvd-achieved"] !== "local" || [...records.values()].some(r => r.stale));
+      query.read = "quorum";
+      known = isLarge || stale ? {} : { headers: { "If-None-Match": reply.headers.etag ?? "" }, waitMs: POLL_MS };
+      const state = JSON.stringify([stale, [...records.values()].map(record => [record.key, record.revision])]);
+      // The property is not enumerable, so that the result still equals a plain Map.
+      Object.defineProperty(records, "stale", { value: stale });
+      if (state !== last) yield /** @type {import("./kvd.mjs").Records} */ (records);
       last = state;
       if (isLarge) await sleep(1000, signal);
     }
@@ -272,16 +305,17 @@ export class Client {
 
   /** @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options */
   #write(method, path, query, options) {
-    const headers = { ...options.headers, "Idempotency-Key": randomUUID() };
+    const headers = { ...options.headers, "Idempotency-Key": this.#nodes.ids.next(this.#nodes.timeoutMs) };
     return this.#nodes.queued(method, path, query, { ...options, headers });
   }
 }
 
 /** @param {Nodes["request"]} send @param {Uint8Array} key @param {Timing} timing */
-async function get(send, key, timing) {
-  const reply = await send("GET", "keys/", { key, read: "quorum" }, timing);
+async function get(send, key, timing, read = "quorum") {
+  const reply = await send("GET", "keys/", { key, read }, timing);
   if (reply.status === 404) return null;
-  return new KvdRecord(keyText(key), reply.body, revisionOf(reply), reply.headers["kvd-lease"]);
+  const { "kvd-lease": lease, "kvd-achieved": achieved } = reply.headers;
+  return new KvdRecord(keyText(key), reply.body, revisionOf(reply), lease, achieved === "nearest");
 }
 
 // Leases, locks and registrations
@@ -347,6 +381,7 @@ class Holder {
   #lease = null;
   #lost = new AbortController();
   #deadline = new Deadline(0);
+  #renewalBeganMs = 0;
 
   /** @param {Nodes} nodes @param {string} name @param {unknown} work @param {LeaseOptions} options */
   constructor(nodes, name, work, options) {
@@ -431,7 +466,7 @@ class Holder {
 
   /** @param {Uint8Array} body @param {Timing} timing */
   async #assertRecord(body, timing) {
-    const deadline = new Deadline(this.#ttlMs);
+    const deadline = this.#beginRenewal();
     if (this.#lease !== null) {
       await this.#ask("PUT", "leases/", timing).catch(error => {
         if (error?.code !== "lease_gone") throw error;
@@ -460,7 +495,7 @@ class Holder {
     this.#lease = id;
     /** @param {number} mostMs @param {AbortSignal} [signal] */
     const renew = async (mostMs, signal) => {
-      const deadline = new Deadline(this.#ttlMs);
+      const deadline = this.#beginRenewal();
       await this.#ask("PUT", path, { timeoutMs: Math.min(mostMs, this.#ttlMs * 2 / 5), signal });
       if (!lost.signal.aborted) this.#deadline = deadline;
     };
@@ -481,9 +516,17 @@ class Holder {
     return { id, lost: lost.signal };
   }
 
+  /** Returns the deadline that holds if the renewal succeeds. */
+  #beginRenewal() {
+    this.#renewalBeganMs = performance.now();
+    return new Deadline(this.#ttlMs);
+  }
+
   /** @param {() => Promise<unknown>} step It must not throw. */
   async #repeat(step) {
-    while (await sleep(this.#ttlMs / 5, this.#lost.signal)) await step();
+    // After a slow or failed renewal, a whole pause would use up the time that is left.
+    const pauseMs = () => Math.max(0, this.#renewalBeganMs + this.#ttlMs / 5 - performance.now());
+    while (await sleep(pauseMs(), this.#lost.signal)) await step();
   }
 
   /**
@@ -526,26 +569,101 @@ class Holder {
 
 // Routing and retries
 
+/** Makes idempotency ids that end soon after their request. The cluster would keep a UUID for an hour. */
+class Ids {
+  /** The cluster's time, and the monotonic and the wall time from before the request that has read it. */
+  #reading = [0, -Infinity, -Infinity];
+
+  /** @param {Response} response @param {number[]} sent */
+  learn({ headers: { "kvd-time": text = "" } }, sent) {
+    if (/^[1-9]\d{0,14}$/.test(text)) this.#reading = [Number(text), ...sent];
+  }
+
+  /** @param {number} timeoutMs */
+  next(timeoutMs) {
+    const [clusterMs, monotonicMs, wallMs] = this.#reading;
+    const [ageMs, lifetimeMs] = [performance.now() - monotonicMs, timeoutMs + ID_MARGIN_MS];
+    const uuid = randomUUID();
+    // The wall clock only discards a reading: it reveals a suspend, which the monotonic clock misses.
+    if (Math.max(ageMs, Date.now() - wallMs) > ID_MARGIN_MS || lifetimeMs > UUID_MS) return uuid;
+    const name = Buffer.from(uuid.replaceAll("-", ""), "hex").toString("base64url");
+    return `${Math.floor(clusterMs + ageMs + lifetimeMs)}:${name}`;
+  }
+}
+
+/** The failed attempts of a request. */
+class Failures {
+  isUnknown = false;
+  /** @type {boolean[]} */
+  #isWrong;
+  /** @type {KvdError | undefined} */
+  #answered;
+  /** @type {KvdError | undefined} */
+  #advised;
+  #advice;
+
+  /** @param {number} count @param {string} advice For the attempts that have no answer and no known cause. */
+  constructor(count, advice) {
+    this.#advice = advice;
+    /** @type {number[]} */
+    this.attempts = Array(count).fill(0);
+    this.#isWrong = Array(count).fill(false);
+  }
+
+  /**
+   * Returns the error to report. A node that is down must not hide what another one has said.
+   * @param {number} node @param {KvdError} error
+   */
+  add(node, error) {
+    this.attempts[node]++;
+    this.isUnknown ||= error.outcome === "unknown";
+    const wrong = WRONG_SERVERS.find(({ reason }) => error.message.endsWith(reason));
+    this.#isWrong[node] = wrong !== undefined;
+    const text = error.message.replace(`${error.code}: `, "");
+    if (wrong && this.#isWrong.every(Boolean)) return new KvdError(wrong.code, text, wrong.status);
+    if (error.status !== 0) {
+      if (error.code !== "http_error") this.#answered = error;
+      return error;
+    }
+    if (wrong || error.message.endsWith(UNTRUSTED)) this.#advised = error;
+    else if (this.#advice) error = new KvdError(error.code, text + this.#advice);
+    return this.#answered ?? this.#advised ?? error;
+  }
+}
+
 /** Sends requests to the nodes of a cluster. */
 class Nodes {
+  ids = new Ids();
+  /** Each client prefers the nodes in a random order, so a node's clients disperse. */
   #endpoints;
   #headers;
   #node = 0;
+  /** @type {Map<number, number>} When each node has failed, since the last success. */
+  #failedAt = new Map();
+  /** Until a node has answered, a wrong port looks like an outage. */
+  #setupAdvice;
   #running = 0;
   /** @type {Set<() => void>} */
   #waiting = new Set();
 
   /**
-   * @param {string[]} urls @param {string | undefined} token @param {Value | undefined} ca @param {number} timeoutMs
+   * @param {string | string[] | undefined} cluster @param {string | undefined} token @param {Value | undefined} ca
+   * @param {number} timeoutMs
    */
-  constructor(urls, token, ca, timeoutMs) {
-    checkUrls(urls);
+  constructor(cluster, token, ca, timeoutMs) {
+    const isString = cluster === undefined || typeof cluster === "string";
+    if (isString && (token || ca)) throw new TypeError(`token and ca go only with a list of URLs: ${SOURCES}`);
+    if (!isString) checkUrls(cluster);
+    const { urls, login } = !isString ? { urls: cluster, login: undefined }
+      : cluster === undefined ? findCluster() : parseCluster(cluster);
     if (token && /\p{Control}/u.test(token.trim())) throw new TypeError("the token must be one line of text");
     if (ca !== undefined && !new TextDecoder().decode(valueBytes(ca)).includes("-----BEGIN CERTIFICATE-----")) {
       throw new TypeError("the option ca must be the output of 'kvctl cluster ca', not the name of a file");
     }
-    this.#endpoints = urls.map(url => new Endpoint(url, ca));
+    this.#endpoints = urls.map(url => ({ url, rank: Math.random() })).sort((a, b) => a.rank - b.rank)
+      .map(({ url }) => new Endpoint(url, ca, login));
     this.#headers = token ? { Authorization: `Bearer ${token.trim()}` } : {};
+    this.#setupAdvice = `. Check that the node runs. ${login ? DATA_PORT : PORTS}`;
     this.timeoutMs = timeoutMs;
   }
 
@@ -590,9 +708,9 @@ class Nodes {
     /** @param {Response} response */
     const check = response => answerOf(`${method} ${path}`, options, response);
     const onLate = undo && (/** @param {Response} response */ response => undo(check(response)));
-    let isUnknown = false;
-    let untried = this.#endpoints.length;
-    let untrusted = "";
+    const failures = new Failures(this.#endpoints.length, this.#setupAdvice);
+    const isRenewal = method === "PUT" && ["leases/", "locks/"].includes(path);
+    let patienceMs = 0;
     for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
       const [node, now] = [this.#node, performance.now()];
       const waitLeftMs = Math.max(0, waitUntil - now);
@@ -603,24 +721,29 @@ class Nodes {
       const endpoint = this.#endpoints[node];
       try {
         if (endpoint.name.addresses.length === 0) await this.#firstLookup(endpoint.name, limitMs, options);
-        const limits = { limitMs: limitMs * 1.25, waitMs: waitLeftMs, signal, isDetached, onLate };
-        return check(await endpoint.attempt(method, target, headers, body, limits));
-      } catch (error) {
+        const connectMs = Math.max(limitMs * 1.25, Math.min(patienceMs, deadline - now));
+        const limits = { limitMs: limitMs * 1.25, connectMs, waitMs: waitLeftMs, signal, isDetached, onLate };
+        const sent = [performance.now(), Date.now()];
+        const response = await endpoint.attempt(method, target, headers, body, limits);
+        this.ids.learn(response, sent);
+        const reply = check(response);
+        this.#failedAt.clear();
+        this.#setupAdvice = "";
+        return reply;
+      } catch (failure) {
         signal?.throwIfAborted();
-        if (!(error instanceof KvdError)) throw error;
-        isUnknown ||= error.outcome === "unknown";
-        untried--;
-        // A later attempt that reaches no node must not hide the advice on the certificate.
-        if (error.message.endsWith(UNTRUSTED)) untrusted = error.message;
-        else if (untrusted && error.code === "unreachable") error.message += `; ${untrusted}`;
+        if (!(failure instanceof KvdError)) throw failure;
+        const error = failures.add(node, failure);
         // A firewall may have dropped the others too. After a proxy's page, kvd's answer may still follow.
-        if (["connection_lost", "http_error"].includes(error.code)) endpoint.closeIdle();
-        if (!isRefusal(error)) this.#node = (node + 1) % this.#endpoints.length;
-        const mayPass = TRANSIENT.includes(error.status) || (error.code === "http_error" && untried > 0);
+        if (["connection_lost", "http_error"].includes(failure.code)) endpoint.closeIdle();
+        if (!isRefusal(failure)) this.#moveOn(node, failures.attempts);
+        // Either that node hangs, or many clients connect at once. Then giving up again would add to the load.
+        if (isRenewal && failure.code === "unreachable" && performance.now() - now > limitMs) patienceMs = HANDSHAKE_MS;
+        const mayPass = hasStatus(error, TRANSIENT) || (error.code === "http_error" && failures.attempts.includes(0));
         // An attempt with hardly any time would only hide this error.
         if (!mayPass || performance.now() + pauseMs >= deadline - Math.min(timeoutMs / 10, 1000)) {
           const isVerdict = VERDICTS.includes(error.code) && "Idempotency-Key" in headers;
-          const outcome = isUnknown && !isVerdict ? "unknown" : "not_applied";
+          const outcome = failures.isUnknown && !isVerdict ? "unknown" : "not_applied";
           error.outcome = isWrite(method, path) ? outcome : null;
           throw error;
         }
@@ -628,6 +751,17 @@ class Nodes {
       await sleep(pauseMs * (1 + Math.random()) / 2, signal, isDetached);
     }
   };
+
+  /**
+   * Chooses the next node, unless another request has done so.
+   * @param {number} failed @param {number[]} attempts Counts those of this request for each node.
+   */
+  #moveOn(failed, attempts) {
+    this.#failedAt.set(failed, performance.now());
+    if (attempts[this.#node] === 0) return;
+    const failedAt = attempts.map((_, node) => this.#failedAt.get(node) ?? 0);
+    [this.#node] = [...attempts.keys()].sort((a, b) => attempts[a] - attempts[b] || failedAt[a] - failedAt[b]);
+  }
 
   /**
    * While no node's address is known, a lookup may take the client's whole timeout.
@@ -708,20 +842,31 @@ class Name {
   }
 }
 
+/** Gets each connection from the option `dial` of the request that needs it. It sends nothing before that is done. */
+class DiallingAgent extends http.Agent {
+  /** @param {any} options @param {any} connected @returns {any} */
+  createConnection({ host, port, lookup, dial }, connected) {
+    dial({ host, port, lookup }, connected);
+  }
+}
+
 /** One URL and its connections. It does without fetch, which cannot abort a TLS handshake. */
 class Endpoint {
   #url;
   #isSecure;
   #agent;
+  #login;
 
-  /** @param {string} url @param {Value | undefined} ca */
-  constructor(url, ca) {
+  /** @param {string} url @param {Value | undefined} ca @param {Login | undefined} login */
+  constructor(url, ca, login) {
+    this.#login = login;
     this.#url = url.replace(/\/$/, "");
     this.#isSecure = url.startsWith("https");
     const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS, timeout: IDLE_MS };
     // Node takes any Uint8Array, but its types name only Buffer.
     const trust = { ca: /** @type {string | Buffer | undefined} */ (ca) };
-    this.#agent = this.#isSecure ? new https.Agent({ ...pooling, ...trust }) : new http.Agent(pooling);
+    this.#agent = login ? new DiallingAgent(pooling)
+      : this.#isSecure ? new https.Agent({ ...pooling, ...trust }) : new http.Agent(pooling);
     this.name = new Name(new URL(url).hostname.replace(/^\[|]$/g, ""));
   }
 
@@ -732,16 +877,22 @@ class Endpoint {
   /**
    * Each step has the whole limit, so that a slow one does not fail the next.
    * @param {string} method @param {string} target @param {http.OutgoingHttpHeaders} headers @param {Uint8Array} body
-   * @param {{limitMs: number, waitMs: number, signal?: AbortSignal, isDetached?: boolean,
+   * @param {{limitMs: number, connectMs: number, waitMs: number, signal?: AbortSignal, isDetached?: boolean,
    *   onLate?: (response: Response) => Promise<unknown>}} limits
    * @returns {Promise<Response>}
    */
-  async attempt(method, target, headers, body, { limitMs, waitMs, signal, isDetached, onLate }) {
+  async attempt(method, target, headers, body, { limitMs, connectMs, waitMs, signal, isDetached, onLate }) {
     signal?.throwIfAborted();
     const lookup = this.name.lookupWithin(Math.min(HEAD_START_MS, limitMs / 4));
-    const options = { method, headers, agent: this.#agent, lookup: /** @type {LookupFunction} */ (lookup) };
+    const watchdog = new Watchdog(connectMs, waitMs + limitMs);
+    const login = this.#login;
+    const dial = login && (/** @param {tls.ConnectionOptions} to @param {Connected} connected */ (to, connected) => {
+      const socket = login.connect(to, connected);
+      watchdog.watchDial(isDetached ? socket.unref() : socket);
+    });
+    const options = { method, headers, agent: this.#agent, lookup: /** @type {LookupFunction} */ (lookup), dial };
     const request = (this.#isSecure ? https : http).request(this.#url + target, options);
-    const watchdog = new Watchdog(request, this.#isSecure, limitMs, waitMs);
+    watchdog.watch(request, this.#isSecure);
     if (isDetached) request.on("socket", socket => socket.unref());
     const response = responseTo(request, body).finally(() => watchdog.stop());
     let forget = () => {};
@@ -752,9 +903,9 @@ class Endpoint {
       });
     } catch (error) {
       if (signal?.aborted && watchdog.isOpen && onLate) await abandon(request, waitMs > 0, response.then(onLate));
-      else request.destroy(new Error("aborted"));
+      else watchdog.abort("aborted");
       const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
-      const text = `${new URL(this.#url).host}: ${message || code}`;
+      const text = `${new URL(this.#url).host}: ${message.trim() || code}`;
       if (watchdog.isOpen) throw new KvdError("connection_lost", text, 0, "unknown");
       throw new KvdError("unreachable", /CERT|UNABLE_TO_VERIFY/.test(code) ? `${text}. ${UNTRUSTED}` : text);
     } finally {
@@ -767,23 +918,50 @@ class Endpoint {
 class Watchdog {
   /** Whether the request may have been sent. */
   isOpen = false;
+  #connectMs;
+  #answerMs;
+  /** @type {http.ClientRequest | undefined} */
   #request;
+  /** @type {tls.TLSSocket | undefined} */
+  #dialled;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
-  /** @param {http.ClientRequest} request @param {boolean} isSecure @param {number} limitMs @param {number} waitMs */
-  constructor(request, isSecure, limitMs, waitMs) {
+  /** @param {number} connectMs @param {number} answerMs */
+  constructor(connectMs, answerMs) {
+    this.#connectMs = connectMs;
+    this.#answerMs = answerMs;
+  }
+
+  /** @param {http.ClientRequest} request @param {boolean} isSecure */
+  watch(request, isSecure) {
     this.#request = request;
     const onOpen = () => {
       this.isOpen = true;
-      this.#allow(waitMs + limitMs);
+      this.#allow(this.#answerMs);
     };
     request.on("socket", socket => {
-      if (request.reusedSocket) return onOpen();
-      this.#allow(limitMs);
-      socket.once("connect", () => this.#allow(limitMs));
-      return socket.once(isSecure ? "secureConnect" : "connect", onOpen);
+      if (request.reusedSocket || this.#dialled) onOpen();
+      else this.#watchConnect(socket.once(isSecure ? "secureConnect" : "connect", onOpen));
     });
+  }
+
+  /** @param {tls.TLSSocket} socket The request gets it only after the handshake, and so cannot abort that. */
+  watchDial(socket) {
+    this.#dialled = socket;
+    this.#watchConnect(socket);
+  }
+
+  /** @param {import("node:net").Socket} socket */
+  #watchConnect(socket) {
+    this.#allow(this.#connectMs);
+    socket.once("connect", () => this.isOpen || this.#allow(this.#connectMs));
+  }
+
+  /** @param {string} reason */
+  abort(reason) {
+    if (!this.isOpen) this.#dialled?.destroy(new Error(reason));
+    this.#request?.destroy(new Error(reason));
   }
 
   stop() {
@@ -793,7 +971,7 @@ class Watchdog {
   /** @param {number} ms */
   #allow(ms) {
     this.stop();
-    const giveUp = () => this.#request.destroy(new Error("timed out"));
+    const giveUp = () => this.abort("timed out");
     // After a blocked loop, timers run first. The second one lets Node read what has arrived meanwhile.
     this.#timer = detached(setTimeout(() => {
       this.#timer = detached(setTimeout(giveUp, 5));
@@ -900,6 +1078,133 @@ function sleep(ms, signal, isDetached, other) {
   });
 }
 
+// Connection strings. No message repeats a part of one, because the secret may be in any place.
+
+/** The token's secret, and the SHA-256 of the only public key that may get it. */
+class Login {
+  #secret;
+  #pin;
+  #context = tls.createSecureContext({ ca: [], minVersion: "TLSv1.3" });
+
+  /** @param {Buffer} secret @param {Buffer} pin */
+  constructor(secret, pin) {
+    this.#secret = secret;
+    this.#pin = pin;
+  }
+
+  /**
+   * Node skips checkServerIdentity for a self-signed certificate, so this checks the key itself. It resumes no
+   * session, because the server would then show no certificate.
+   * @param {tls.ConnectionOptions} to @param {Connected} connected
+   */
+  connect(to, connected) {
+    // During a rotation, a node has two keys, and shows the one with this name.
+    const servername = `${this.#pin.toString("hex", 0, 8)}.kvd`;
+    const options = { servername, secureContext: this.#context, rejectUnauthorized: false, ALPNProtocols: [ALPN] };
+    const socket = tls.connect({ ...to, ...options }).setNoDelay();
+    return socket.once("error", connected).once("secureConnect", () => {
+      if (!this.#hasKey(socket)) return socket.destroy(new Error(OTHER_KEY));
+      if (socket.alpnProtocol !== ALPN) return socket.destroy(new Error(OLD_NODE));
+      // The request listens for errors only from the next tick on.
+      socket.off("error", connected).on("error", () => {}).write(this.#secret);
+      return connected(null, socket);
+    });
+  }
+
+  /** @param {tls.TLSSocket} socket */
+  #hasKey(socket) {
+    try {
+      const key = socket.getPeerX509Certificate()?.publicKey.export({ type: "spki", format: "der" });
+      return key !== undefined && createHash("sha256").update(key).digest().equals(this.#pin);
+    } catch {
+      // In a listener, a key that Node cannot export would end the process.
+      return false;
+    }
+  }
+}
+
+/** Has the rules of kvctl: see "Finding the cluster" in docs/reference/command-line.md. */
+function findCluster() {
+  const { KVCTL_ENDPOINTS: endpoints, KVCTL_TOKEN_FILE: tokenFile, CREDENTIALS_DIRECTORY: directory } = env;
+  if (endpoints && (endpoints.includes("kvd://") || !tokenFile)) {
+    return parseFrom("KVCTL_ENDPOINTS", parseCluster, endpoints);
+  }
+  if (tokenFile) {
+    const { urls, login } = parseFrom("KVCTL_TOKEN_FILE", readTokenFile, tokenFile);
+    return { urls: endpoints ? parseFrom("KVCTL_ENDPOINTS", parseHosts, endpoints) : urls, login };
+  }
+  const credential = `${directory}/kvd`;
+  if (directory && existsSync(credential)) return parseFrom("LoadCredential=kvd", readTokenFile, credential);
+  throw new TypeError(`none of KVCTL_ENDPOINTS, KVCTL_TOKEN_FILE and LoadCredential=kvd:PATH is set: ${SOURCES}`);
+}
+
+/** @template T @param {string} source @param {(text: string) => T} parse @param {string} text */
+function parseFrom(source, parse, text) {
+  try {
+    return parse(text);
+  } catch (error) {
+    throw new TypeError(`${source}: ${/** @type {Error} */ (error).message}`);
+  }
+}
+
+/** @param {string} path */
+function readTokenFile(path) {
+  if (path.includes("kvd://")) {
+    throw new TypeError("expected the path of a file, but got a connection string: put that into KVCTL_ENDPOINTS");
+  }
+  const data = Buffer.alloc(TOKEN_FILE_BYTES + 1);
+  let length = 0;
+  let file;
+  try {
+    file = openSync(path, "r");
+    for (let count = 1; count > 0 && length < data.length; length += count) {
+      count = readSync(file, data, length, data.length - length, null);
+    }
+  } catch (error) {
+    throw new TypeError(`the file cannot be read (${/** @type {{code: string}} */ (error).code}): `
+      + "check its path and its mode. In a systemd unit, pass it with LoadCredential=kvd:PATH");
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+  if (length > TOKEN_FILE_BYTES) throw new TypeError("the file is larger than 64 KiB: check that it is the right one");
+  return parseCluster(data.toString("utf8", 0, length));
+}
+
+/**
+ * Takes one connection string: alone, in a line such as KVCTL_ENDPOINTS='kvd://...', or in JSON.
+ * @param {string} text
+ */
+function parseCluster(text) {
+  // The string is ASCII. In UTF-16 or UTF-32, it is the same bytes with zeros between them.
+  const lines = text.replaceAll("\0", "").replace(/^[\ufeff\ufffd]+/, "").split(/[\r\n]/);
+  const content = lines.filter(line => !/^\s*[#;]/.test(line))
+    .map(line => line.split(",").map(part => part.trim()).join(",")).join("\n");
+  const found = [...new Set(content.split("kvd://").slice(1).map(rest => rest.split(/[^!-~]|["'`;]/)[0]))];
+  if (found.length > 1) throw new TypeError(`there are ${found.length} connection strings: keep one`);
+  if (found.length === 0) throw new TypeError(`there is no connection string with a token: ${SOURCES}`);
+  const [, secret, hosts = "", key] = /^[^:@]+:([^@]+)@(?:(.*)\/)?(.*)$/.exec(found[0]) ?? [];
+  if (!secret) throw new TypeError(`the connection string has no token: ${SOURCES}`);
+  const wrong = !/^[0-9a-f]{32}$/i.test(secret) ? "secret" : !/^[\w-]{43}=?$/.test(key) ? "key" : null;
+  if (wrong) {
+    throw new TypeError(`the ${wrong} of the connection string is truncated or malformed: `
+      + "copy all of kvd://NAME:SECRET@HOSTS/KEY, as 'kvctl token create' prints it");
+  }
+  // Buffer.from would put the secret into a pool that other buffers expose.
+  return { urls: parseHosts(hosts), login: new Login(Buffer.alloc(16, secret, "hex"), Buffer.from(key, "base64url")) };
+}
+
+/**
+ * The URLs have the scheme http, because the Login brings the TLS.
+ * @param {string} hosts
+ */
+function parseHosts(hosts) {
+  return hosts.split(",").map(part => {
+    const [, host, port = "7400"] = /^([\w.-]{1,253}|\[[\w:.]+])(?::(\d{1,5}))?$/.exec(part.trim()) ?? [];
+    if (host && Number(port) > 0 && isUrl(`http://${host}:${port}`)) return `http://${host}:${port}`;
+    throw new TypeError("write the hosts as HOST or HOST:PORT, with commas between them. A local socket does not work");
+  });
+}
+
 // Arguments. They are checked before anything is sent.
 
 /**
@@ -923,6 +1228,13 @@ function only(options, ...names) {
   return options;
 }
 
+/** @param {ReadOptions} options */
+function readOptions(options) {
+  const { signal, staleOk = false } = only(options, "staleOk", "signal");
+  if (typeof staleOk !== "boolean") throw new TypeError("staleOk must be true or false");
+  return { signal, read: staleOk ? "local" : "quorum" };
+}
+
 /**
  * Refuses fields that would be left out of the request, such as the condition `if_version: old?.revision`.
  * @param {object} fields @param {...string} optional
@@ -939,15 +1251,23 @@ function checkDefined(fields, ...optional) {
  */
 function checkUrls(urls) {
   const isList = Array.isArray(urls) && urls.length > 0;
+  if (isList && urls.some(url => /^kvd:/.test(url))) {
+    throw new TypeError("a connection string has all hosts and the token: pass it alone, not in a list");
+  }
   if (isList && urls.some(url => /^\w+:\/\/[^/]*@/.test(url))) {
     throw new TypeError("a URL must not contain a user or a password: pass the secret as the option token");
   }
+  if (!isList || !urls.every(isUrl)) throw new TypeError(`the first argument is invalid: ${SOURCES}`);
+}
+
+/** @param {string} url */
+function isUrl(url) {
   try {
-    if (isList && urls.every(url => /^https?:\/\//.test(url) && new URL(url))) return;
+    return /^https?:\/\//.test(url) && Boolean(new URL(url));
   } catch {
     // The error of the parser contains the URL.
+    return false;
   }
-  throw new TypeError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]');
 }
 
 /**
@@ -1066,8 +1386,10 @@ function answerOf(route, request, response) {
   if (status >= 400 && failure?.schema === "kvd.error/1") {
     if (route === "GET keys/" && status === 404 && failure.error === "not_found") return reply;
     // The advice for other failures is about retries, which the client has made already.
-    const advice = [400, 413].includes(status) && failure.advice ? `: ${failure.advice}` : "";
-    throw new KvdError(failure.error, failure.message + advice, status, failure.outcome);
+    const advice = [400, 401, 403, 413].includes(status) && failure.advice ? `: ${failure.advice}` : "";
+    // A node of 0.4.0 advises an option that this client lacks.
+    const message = failure.message + advice.replace(/, or [^,]*per_partition=true/, "");
+    throw new KvdError(failure.error, message, status, failure.outcome);
   }
   // A proxy may replace any answer, so the status does not tell whether it has passed the request on.
   throw new KvdError("http_error", `status ${status}, ${FOREIGN}`, status, "unknown");
@@ -1132,9 +1454,9 @@ async function unlessConditionFails(write) {
   }
 }
 
-/** @param {{key: Encoded, value: Encoded, revision: string, lease?: string}} line */
-function recordOf(line) {
-  return new KvdRecord(keyText(bytesOf(line.key)), bytesOf(line.value), line.revision, line.lease);
+/** @param {{key: Encoded, value: Encoded, revision: string, lease?: string, achieved: string}} line */
+function recordOf({ key, value, revision, lease, achieved }) {
+  return new KvdRecord(keyText(bytesOf(key)), bytesOf(value), revision, lease, achieved === "nearest");
 }
 
 /**

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
+import hashlib
 import ipaddress
 import json
 import math
@@ -29,11 +30,11 @@ import uuid
 import warnings
 from collections.abc import (AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping,
                              Sequence)
-from typing import Any, Literal, NamedTuple, TypedDict, TypeVar, Union
+from typing import Any, Literal, NamedTuple, TypedDict, TypeVar, Union, overload
 
 __version__ = "0.5.0"
 __all__ = ["Add", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Check", "Client", "Delete",
-           "KvdError", "Lease", "Lock", "Operation", "Put", "Record", "Registration"]
+           "KvdError", "Lease", "Lock", "Operation", "Put", "Record", "Records", "Registration"]
 
 # After these statuses, another node or a later attempt may succeed. 0 stands for no response.
 _TRANSIENT = {0, 429, 502, 503, 504}
@@ -57,6 +58,11 @@ _HEAD_START_SECONDS = 0.25
 _LOOKUP_SECONDS = 60.0
 # How often a wait looks for what cannot wake it, such as the end of a suspend.
 _LOOK_SECONDS = 0.2
+# A node ends a TLS handshake after this time.
+_HANDSHAKE_SECONDS = 5.0
+# An idempotency id outlasts its request by this margin. A reading of the cluster's time is used for as long.
+_ID_MARGIN_SECONDS = 60.0
+_UUID_SECONDS = 3600.0
 # The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1".
 _SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": "kvd.lease/1",
             "POST locks/": "kvd.lease/1"}
@@ -65,8 +71,18 @@ _REPLY_BYTES = 1 << 28
 _KEY_BYTES = 4096
 _KEYS_PER_GET = 1000
 _NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
-_FOREIGN = ", but not an answer of kvd: check the URL, and any proxy on the way"
-_UNTRUSTED = ". ca_file must name the output of 'kvctl cluster ca'"
+_TOKEN_FILE_BYTES = 64 << 10
+_ALPN = "kvd-http/1"
+_PORTS = "A URL needs the port of the HTTP API, usually 7402. For port 7400, pass the connection string instead"
+_FOREIGN = f", but not an answer of kvd: check the URL, and any proxy on the way. {_PORTS}"
+_UNTRUSTED = f"ca_file must name the output of 'kvctl cluster ca', or the port is wrong. {_PORTS}"
+_DATA_PORT = "A connection string needs the data port of a secured cluster, usually 7400"
+_OTHER_KEY = ("the server does not have the key of the connection string. Check its hosts and ports. "
+              "After a rotation of the cluster key, use the string that 'kvctl token rotate' has printed")
+_OLD_NODE = ("the node takes no connection string from this client: upgrade it to kvd 0.5.0 or later, "
+             "or pass the URLs of its HTTP API")
+_SOURCES = ("pass the kvd:// connection string that 'kvctl token create' prints, "
+            'or a list of URLs such as ["http://127.0.0.1:7402"]')
 
 _T = TypeVar("_T")
 _HeldT = TypeVar("_HeldT", bound="_Held")
@@ -74,10 +90,11 @@ _BlockingT = TypeVar("_BlockingT", bound="_BlockingHeld")
 _Connection = Union["_SocketConnection", "_StreamConnection"]
 # A socket's family, and the argument of its `connect`.
 _Address = tuple[int, Any]
+_Cluster = tuple[list[urllib.parse.SplitResult], "_Login"]
 _Undo = Callable[["_Reply", "_Scope"], Coroutine[Any, Any, None]]
 _CleanUp = Callable[["_Scope"], Coroutine[Any, Any, object]]
 # Returns the next items of a scan or a watch, and None at the end.
-_Pager = Callable[[], Coroutine[Any, Any, Union[list[_T], None]]]
+_Pager = Callable[[], Coroutine[Any, Any, Union[Sequence[_T], None]]]
 
 
 class KvdError(Exception):
@@ -97,6 +114,15 @@ class _InvalidArgument(KvdError, ValueError):
     """Has the code with which a node would refuse the argument."""
 
 
+class _WrongServer(ValueError):
+    """A server that must not get the token. If all are such, the request fails with this code and status."""
+
+    def __init__(self, code: str, message: str, status: int) -> None:
+        super().__init__(message)
+        self.code = code
+        self.status = status
+
+
 class _RecordFields(NamedTuple):
     key: str
     value: bytes
@@ -104,9 +130,13 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """Unpacks to key, value and revision. `lease` is the id of the lease with which the record ends, if any."""
+    """Unpacks to key, value and revision. `lease` is the id of the lease with which the record ends, if any.
+
+    `stale` is true if a read with `stale_ok` has reached no primary, so that the record may be out of date.
+    """
 
     lease: str | None = None
+    stale: bool = False
 
     @property
     def text(self) -> str:
@@ -116,6 +146,12 @@ class Record(_RecordFields):
     def check(self) -> dict[str, str]:
         """An operation that fails its batch if the record has changed."""
         return {"op": "check", "key": self.key, "if_version": self.revision}
+
+
+class Records(dict[str, Record]):
+    """A result of a watch. If it is `stale`, the watch yields again as soon as a quorum answers."""
+
+    stale: bool = False
 
 
 # Python 3.9 has no NotRequired, so the optional fields of an operation need a class of their own.
@@ -175,18 +211,19 @@ Operation = Union[Put, Add, Delete, Check]
 class AsyncClient:
     """Writes are strong and apply at most once. Reads use a quorum. A cancelled write may still take effect.
 
+    `urls` is a connection string, or a list of URLs. Without it, the client finds the string as kvctl does.
     A request tries the nodes in turn for `timeout` seconds, each for a third of that. All durations are in seconds.
     """
 
-    def __init__(self, urls: Sequence[str], token: str | None = None, ca_file: str | None = None,
+    def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca_file: str | None = None,
                  timeout: float = 15) -> None:
         self._nodes = _Nodes(urls, token, ca_file, _seconds("timeout", timeout, least=0.001), _Tasks())
 
-    async def get(self, key: str) -> Record | None:
-        """Returns None if the key has no record."""
-        return await self._get(_key(key))
+    async def get(self, key: str, *, stale_ok: bool = False) -> Record | None:
+        """Returns None if the key has no record. With `stale_ok`, a read needs no majority."""
+        return await self._get(_key(key), stale_ok=stale_ok)
 
-    async def get_many(self, keys: Iterable[str]) -> list[Record | None]:
+    async def get_many(self, keys: Iterable[str], *, stale_ok: bool = False) -> list[Record | None]:
         """Returns a record or None for each key. Up to 1,000 keys with one {hash tag} are read at one moment."""
         if isinstance(keys, (str, bytes)):
             raise TypeError("keys must be a list of keys")
@@ -195,7 +232,7 @@ class AsyncClient:
         for first in range(0, len(wanted), _KEYS_PER_GET):
             part = wanted[first:first + _KEYS_PER_GET]
             body = json.dumps(part).encode()
-            reply = await self._nodes.request("POST", "get", {"read": "quorum"}, body=body, lines=len(part))
+            reply = await self._nodes.request("POST", "get", {"read": _read(stale_ok)}, body=body, lines=len(part))
             records += [_record_of(line) if line["found"] else None for line in reply.documents]
         return records
 
@@ -239,13 +276,19 @@ class AsyncClient:
             return True
         return False
 
-    def scan(self, prefix: str) -> AsyncIterator[Record]:
+    def scan(self, prefix: str, *, stale_ok: bool = False) -> AsyncIterator[Record]:
         """Yields the records with a prefix, in key order."""
-        return _items_async(self._scan(_prefix(prefix)))
+        return _items_async(self._scan(_prefix(prefix), stale_ok))
 
-    def watch(self, prefix: str) -> AsyncIterator[dict[str, Record]]:
+    @overload
+    def watch(self, prefix: str) -> AsyncIterator[dict[str, Record]]: ...
+
+    @overload
+    def watch(self, prefix: str, *, stale_ok: bool) -> AsyncIterator[Records]: ...
+
+    def watch(self, prefix: str, *, stale_ok: bool = False) -> AsyncIterator[dict[str, Record]]:
         """Yields all records with a prefix: at once, and after changes. From then on only `close` ends it."""
-        return _items_async(_Watch(self, _prefix(prefix)).next)
+        return _items_async(_Watch(self, _prefix(prefix), stale_ok).next)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> _Acquiring[AsyncLock]:
         """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
@@ -275,25 +318,27 @@ class AsyncClient:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def _get(self, key: bytes, timeout: float | None = None, scope: _Scope | None = None) -> Record | None:
-        reply = await self._nodes.request("GET", "keys/", {"key": key, "read": "quorum"}, timeout=timeout, scope=scope)
+    async def _get(self, key: bytes, timeout: float | None = None, scope: _Scope | None = None,
+                   stale_ok: bool = False) -> Record | None:
+        query = {"key": key, "read": _read(stale_ok)}
+        reply = await self._nodes.request("GET", "keys/", query, timeout=timeout, scope=scope)
         if reply.status == 404:
             return None
-        return _record(key, reply.body, reply.revision, reply.headers.get("kvd-lease"))
+        return _record(key, reply.body, reply.revision, reply.headers.get("kvd-lease"), reply.headers["kvd-achieved"])
 
     async def _write(self, method: str, path: str, query: Mapping[str, object], body: bytes = b"",
                      condition: Mapping[str, str] | None = None, lines: int = 1) -> _Reply:
-        headers = {**(condition or {}), "Idempotency-Key": str(uuid.uuid4())}
+        headers = {**(condition or {}), "Idempotency-Key": self._nodes.ids.new(self._nodes.timeout)}
         return await self._nodes.request(method, path, query, headers=headers, body=body, lines=lines)
 
-    def _scan(self, prefix: bytes, scope: _Scope | None = None) -> _Pager[Record]:
+    def _scan(self, prefix: bytes, stale_ok: bool, scope: _Scope | None = None) -> _Pager[Record]:
         cursor: str | None = ""
 
         async def next_page() -> list[Record] | None:
             nonlocal cursor
             if cursor is None:
                 return None
-            query = {"prefix": prefix, "read": "quorum", "cursor": cursor or None}
+            query = {"prefix": prefix, "read": _read(stale_ok), "cursor": cursor or None}
             reply = await self._nodes.request("GET", "keys", query, scope=scope)
             cursor = reply.headers.get("kvd-cursor")
             return [_record_of(line) for line in reply.documents]
@@ -304,21 +349,22 @@ class AsyncClient:
 class Client:
     """Is safe for threads and forks. Writes are strong and apply at most once. Reads use a quorum.
 
+    `urls` is a connection string, or a list of URLs. Without it, the client finds the string as kvctl does.
     A request tries the nodes in turn for `timeout` seconds, each for a third of that. All durations are in seconds.
     """
 
-    def __init__(self, urls: Sequence[str], token: str | None = None, ca_file: str | None = None,
+    def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca_file: str | None = None,
                  timeout: float = 15) -> None:
         self._inner = AsyncClient(urls, token, ca_file, timeout)
         self._inner._nodes.runtime = _Threads()
 
-    def get(self, key: str) -> Record | None:
-        """Returns None if the key has no record."""
-        return _run(self._inner.get(key))
+    def get(self, key: str, *, stale_ok: bool = False) -> Record | None:
+        """Returns None if the key has no record. With `stale_ok`, a read needs no majority."""
+        return _run(self._inner.get(key, stale_ok=stale_ok))
 
-    def get_many(self, keys: Iterable[str]) -> list[Record | None]:
+    def get_many(self, keys: Iterable[str], *, stale_ok: bool = False) -> list[Record | None]:
         """Returns a record or None for each key. Up to 1,000 keys with one {hash tag} are read at one moment."""
-        return _run(self._inner.get_many(keys))
+        return _run(self._inner.get_many(keys, stale_ok=stale_ok))
 
     def put(self, key: str, value: str | bytes, ttl: float | None = None, *, lease: str | None = None) -> str:
         """Returns the new revision. The record ends after `ttl`, or with the lease that has this id."""
@@ -342,13 +388,19 @@ class Client:
         """Applies each `Operation`, or none. Returns False if a condition or a bound fails."""
         return _run(self._inner.batch(operations))
 
-    def scan(self, prefix: str) -> Iterator[Record]:
+    def scan(self, prefix: str, *, stale_ok: bool = False) -> Iterator[Record]:
         """Yields the records with a prefix, in key order."""
-        return _items(self._inner._scan(_prefix(prefix)))
+        return _items(self._inner._scan(_prefix(prefix), stale_ok))
 
-    def watch(self, prefix: str) -> Iterator[dict[str, Record]]:
+    @overload
+    def watch(self, prefix: str) -> Iterator[dict[str, Record]]: ...
+
+    @overload
+    def watch(self, prefix: str, *, stale_ok: bool) -> Iterator[Records]: ...
+
+    def watch(self, prefix: str, *, stale_ok: bool = False) -> Iterator[dict[str, Record]]:
         """Yields all records with a prefix: at once, and after changes. From then on only `close` ends it."""
-        return _items(_Watch(self._inner, _prefix(prefix)).next)
+        return _items(_Watch(self._inner, _prefix(prefix), stale_ok).next)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:
         """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`."""
@@ -380,14 +432,15 @@ class Client:
 
 
 class _Watch:
-    def __init__(self, client: AsyncClient, prefix: bytes) -> None:
+    def __init__(self, client: AsyncClient, prefix: bytes, stale_ok: bool) -> None:
         self._client = client
         self._prefix = prefix
         self._closing = client._nodes.pool.closing
-        self._last: dict[str, Record] | None = None
+        self._stale_ok = stale_ok
+        self._last: tuple[dict[str, Record], bool] | None = None
         self._etag: str | None = None
 
-    async def next(self) -> list[dict[str, Record]] | None:
+    async def next(self) -> list[Records] | None:
         while not self._closing.is_cancelled:
             try:
                 records = await self._poll()
@@ -395,26 +448,35 @@ class _Watch:
                 if error.code == "cancelled" or (self._last is not None and error.status in _TRANSIENT):
                     continue
                 raise
-            if records is not None and records != self._last:
-                self._last = records
-                return [dict(records)]
+            if records is not None and (records, records.stale) != self._last:
+                self._last = dict(records), records.stale
+                return [records]
         return None
 
-    async def _poll(self) -> dict[str, Record] | None:
-        nodes, query = self._client._nodes, {"prefix": self._prefix, "limit": 10000, "read": "quorum"}
+    async def _poll(self) -> Records | None:
+        stale_ok = self._stale_ok and self._last is None
+        nodes, query = self._client._nodes, {"prefix": self._prefix, "limit": 10000, "read": _read(stale_ok)}
         if self._etag is None and self._last is not None:
-            # A node can wait for only one page. So a larger prefix is polled.
+            # A node can wait for only one page. So a larger prefix is polled, and so is a stale one.
             await nodes.runtime.sleep(1, self._closing)
         known, wait = ({}, None) if self._etag is None else ({"If-None-Match": self._etag}, _POLL_SECONDS)
         reply = await nodes.request("GET", "keys", query, headers=known, wait=wait, scope=self._closing)
         if reply.status == 304:
             return None
-        self._etag = None if "kvd-cursor" in reply.headers else reply.headers["etag"]
-        if self._etag is not None:
-            return {record.key: record for record in map(_record_of, reply.documents)}
-        next_page, records = self._client._scan(self._prefix, self._closing), {}
-        while (page := await next_page()) is not None:
-            records.update({record.key: record for record in page})
+        self._etag = None
+        records = Records()
+        if "kvd-cursor" in reply.headers:
+            next_page = self._client._scan(self._prefix, stale_ok, self._closing)
+            while (page := await next_page()) is not None:
+                records.update({record.key: record for record in page})
+        else:
+            records.update({record.key: record for record in map(_record_of, reply.documents)})
+        if stale_ok:
+            # A node of 0.4.0 does not send the header.
+            is_current = reply.headers.get("kvd-achieved") == "local"
+            records.stale = not is_current or any(record.stale for record in records.values())
+        if not (records.stale or "kvd-cursor" in reply.headers):
+            self._etag = reply.headers["etag"]
         return records
 
 
@@ -460,6 +522,7 @@ class _Held:
         self._released = _Scope()
         self._deadline = _Deadline()
         self._background: object = None
+        self._renewal_began = 0.0
         self._nodes.pool.resolver.prepare_failover()
 
     async def release(self) -> None:
@@ -476,13 +539,15 @@ class _Held:
         self._deadline.end()
         self._released.cancel()
 
-    def _next_deadline(self) -> float:
-        """The holder counts from before it sends, and stops a third early, so its time ends before the cluster's."""
-        return _boot_time() + self._ttl * 2 / 3
+    def _begin_renewal(self) -> float:
+        """Returns the next deadline. It counts from now, and is a third early, so it precedes the cluster's."""
+        self._renewal_began = _boot_time()
+        return self._renewal_began + self._ttl * 2 / 3
 
     async def _next_turn(self) -> bool:
         """Waits for the next renewal, and returns whether to make it. Under gevent, a forked child comes here too."""
-        await self._nodes.runtime.sleep(self._ttl / 5, self._released)
+        # After a slow or failed renewal, a whole pause would use up the time that is left.
+        await self._nodes.runtime.sleep(max(0, self._renewal_began + self._ttl / 5 - _boot_time()), self._released)
         return not self._released.is_cancelled and self._owner == self._nodes.pool.owner
 
     async def _release(self, is_hurried: bool) -> None:
@@ -543,7 +608,7 @@ class AsyncLease(_Held):
         self.lost = self._nodes.runtime.lost(self._deadline)
         try:
             # The request may have waited, so only a renewal tells from when the time to live counts.
-            self._deadline.move(self._next_deadline())
+            self._deadline.move(self._begin_renewal())
             await self._renew(self._renewal_path, min(timeout, self._ttl * 2 / 5), self._closing)
         except BaseException as error:
             if isinstance(error, KvdError):
@@ -555,7 +620,7 @@ class AsyncLease(_Held):
 
     async def _keep(self) -> None:
         while await self._next_turn() and not self.lost.is_set():
-            deadline = self._next_deadline()
+            deadline = self._begin_renewal()
             try:
                 await self._renew(self._renewal_path, self._ttl * 2 / 5, self._released)
                 if not self._deadline.end_if_passed():
@@ -661,7 +726,7 @@ class AsyncRegistration(_Held):
                 self.problem = self.problem if self._released.is_cancelled else error
 
     async def _assert_record(self, timeout: float | None, scope: _Scope) -> None:
-        deadline = self._next_deadline()
+        deadline = self._begin_renewal()
         try:
             if self._lease is not None:
                 await self._renew("leases/", timeout, scope)
@@ -856,10 +921,11 @@ class _Resolver:
 class _Trust:
     """Keeps the TLS context usable: gevent's patch replaces its class, which breaks the contexts made before."""
 
-    def __init__(self, ca_file: str | None) -> None:
-        self._context = ssl.create_default_context(cafile=ca_file)
+    def __init__(self, ca_file: str | None, is_pinned: bool) -> None:
+        self._is_pinned = is_pinned
         self._ca_file = ca_file
         self._ca: str | None = None
+        self._context = self._new_context()
         # A worker may have another directory or user.
         if ca_file and os.path.isfile(ca_file):
             with open(ca_file, encoding="ascii", errors="ignore") as file:
@@ -868,8 +934,89 @@ class _Trust:
     @property
     def context(self) -> ssl.SSLContext:
         if not isinstance(self._context, ssl.SSLContext):
-            self._context = ssl.create_default_context(cafile=None if self._ca else self._ca_file, cadata=self._ca)
+            self._context = self._new_context()
         return self._context
+
+    def _new_context(self) -> ssl.SSLContext:
+        if not self._is_pinned:
+            return ssl.create_default_context(cafile=None if self._ca else self._ca_file, cadata=self._ca)
+        # `_Login` checks the key instead.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        context.minimum_version = ssl.TLSVersion.TLSv1_2
+        context.set_ciphers("ECDHE+AESGCM:ECDHE+CHACHA20")
+        context.set_alpn_protocols([_ALPN])
+        return context
+
+
+class _Ids:
+    """Makes idempotency ids that end soon after their request. The cluster would keep a UUID for an hour."""
+
+    # The cluster's time, and the monotonic and the wall time from before the request that has read it.
+    _reading = (0.0, -math.inf, -math.inf)
+
+    def learn(self, reply: _Reply, sent: tuple[float, float]) -> None:
+        if re.fullmatch(r"[1-9][0-9]{0,14}", text := reply.headers.get("kvd-time", "")):
+            self._reading = (int(text) / 1000, *sent)
+
+    def new(self, timeout: float) -> str:
+        cluster, monotonic, wall = self._reading
+        age, lifetime = time.monotonic() - monotonic, timeout + _ID_MARGIN_SECONDS
+        # The wall clock only discards a reading: it reveals a suspend, which the monotonic clock misses.
+        if max(age, time.time() - wall) > _ID_MARGIN_SECONDS or lifetime > _UUID_SECONDS:
+            return str(uuid.uuid4())
+        return f"{int((cluster + age + lifetime) * 1000)}:{base64.urlsafe_b64encode(os.urandom(15)).decode()}"
+
+
+class _Route:
+    """Chooses a process's node. Each client prefers the nodes in a random order, so a node's clients disperse."""
+
+    def __init__(self, count: int) -> None:
+        self.pid = os.getpid()
+        self._order = list(range(count))
+        # The processes of a fleet may all seed the module's generator alike.
+        random.SystemRandom().shuffle(self._order)
+        self.node = self._order[0]
+        self._failed_at: dict[int, float] = {}
+
+    def succeed(self) -> None:
+        self._failed_at.clear()
+
+    def fail(self, node: int, attempts: Sequence[int]) -> None:
+        """Moves on, unless another request has done so. `attempts` counts those of this request for each node."""
+        self._failed_at[node] = time.monotonic()
+        if attempts[self.node] > 0:
+            self.node = min(self._order, key=lambda other: (attempts[other], self._failed_at.get(other, -math.inf)))
+
+
+class _Failures:
+    """The failed attempts of a request. `advice` is for those that have no answer and no known cause."""
+
+    def __init__(self, count: int, advice: str) -> None:
+        self._advice = advice
+        self.attempts = [0] * count
+        self.is_unknown = False
+        self._wrong: dict[int, bool] = {}
+        self._answered: KvdError | None = None
+        self._advised: KvdError | None = None
+
+    def add(self, node: int, error: KvdError) -> KvdError:
+        """Returns the error to report. A node that is down must not hide what another one has said."""
+        self.attempts[node] += 1
+        self.is_unknown = self.is_unknown or error.outcome == "unknown"
+        cause = error.__cause__
+        self._wrong[node] = isinstance(cause, _WrongServer)
+        if isinstance(cause, _WrongServer) and sum(self._wrong.values()) == len(self.attempts):
+            return KvdError(cause.code, error.args[1], cause.status)
+        if error.status != 0:
+            self._answered = self._answered if error.code == "http_error" else error
+            return error
+        if str(error).endswith((_UNTRUSTED, _OTHER_KEY, _OLD_NODE)):
+            self._advised = error
+        else:
+            error.args = error.code, error.args[1] + self._advice
+        return self._answered or self._advised or error
 
 
 class _Pool:
@@ -900,14 +1047,23 @@ class _Pool:
 class _Nodes:
     """Sends requests to the nodes of a cluster."""
 
-    def __init__(self, urls: Sequence[str], token: str | None, ca_file: str | None, timeout: float,
+    def __init__(self, urls: str | Sequence[str] | None, token: str | None, ca_file: str | None, timeout: float,
                  runtime: _Threads | _Tasks) -> None:
-        self._urls = _parse_urls(urls)
+        self._login: _Login | None = None
+        if urls is None or isinstance(urls, str):
+            if token or ca_file:
+                raise ValueError(f"token and ca_file go only with a list of URLs: {_SOURCES}")
+            self._urls, self._login = _find_cluster() if urls is None else _parse_cluster(urls)
+        else:
+            self._urls = _parse_urls(urls)
         if token and not token.strip().isprintable():
             raise ValueError("the token must be one line of text")
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else {}
-        self._trust = _Trust(ca_file)
-        self._node = 0
+        self._trust = _Trust(ca_file, is_pinned=self._login is not None)
+        self._route = _Route(len(self._urls))
+        # Until a node has answered, a wrong port looks like an outage.
+        self._setup_advice = f". Check that the node runs. {_DATA_PORT if self._login else _PORTS}"
+        self.ids = _Ids()
         self._pools: dict[object, _Pool] = {}
         self.timeout = timeout
         self.runtime = runtime
@@ -985,34 +1141,35 @@ class _Nodes:
     async def _repeat(self, request: _Request, wait_until: float | None, deadline: float, timeout: float,
                       scope: _Scope) -> _Reply:
         """Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over."""
+        if self._route.pid != os.getpid():
+            self._route = _Route(len(self._urls))
         pause = 0.02
-        is_unknown = False
-        untried = len(self._urls)
-        untrusted: KvdError | None = None
+        failures = _Failures(len(self._urls), self._setup_advice)
+        patience = 0.0
         while True:
-            node, now = self._node, time.monotonic()
+            node, now = self._route.node, time.monotonic()
             wait = None if wait_until is None else max(0, wait_until - now)
             # The node answers by its own timeout. The margin of a quarter lets that answer arrive.
             limit = max(0.001, min(timeout / 3, 60, (deadline - now - (wait or 0)) / 1.25))
             try:
-                return await self._attempt(node, request, limit, wait, scope)
-            except KvdError as error:
-                is_unknown = is_unknown or error.outcome == "unknown"
-                untried -= 1
-                # A later attempt that reaches no node must not hide the advice on the certificate.
-                if str(error).endswith(_UNTRUSTED):
-                    untrusted = error
-                elif untrusted and error.code == "unreachable":
-                    error.args = (error.code, f"{error.args[1]}; {untrusted.args[1]}")
-                if error.status in _TRANSIENT or error.code == "http_error":
-                    self._node = (node + 1) % len(self._urls)
-                may_pass = error.status in _TRANSIENT or (error.code == "http_error" and untried > 0)
-                # An attempt with hardly any time would only hide this error.
-                if not may_pass or time.monotonic() + pause >= deadline - min(timeout / 10, 1):
-                    is_verdict = error.code in _VERDICTS and "Idempotency-Key" in request.headers
-                    outcome = "unknown" if is_unknown and not is_verdict else "not_applied"
-                    error.outcome = outcome if request.is_write else None
-                    raise
+                scope.check()
+                connect_limit = max(limit, min(patience, deadline - now))
+                connection = self.pool.take_idle(node) or await self._connect(node, connect_limit, scope)
+                return await self._attempt(node, connection, request, limit, wait, scope)
+            except KvdError as failure:
+                error = failures.add(node, failure)
+                if not _is_refusal(failure):
+                    self._route.fail(node, failures.attempts)
+                # Either that node hangs, or many clients connect at once. Then giving up again would add to the load.
+                if request.is_renewal and failure.code == "unreachable" and time.monotonic() - now >= limit:
+                    patience = _HANDSHAKE_SECONDS
+            may_pass = error.status in _TRANSIENT or (error.code == "http_error" and 0 in failures.attempts)
+            # An attempt with hardly any time would only hide this error.
+            if not may_pass or time.monotonic() + pause >= deadline - min(timeout / 10, 1):
+                is_verdict = error.code in _VERDICTS and "Idempotency-Key" in request.headers
+                outcome = "unknown" if failures.is_unknown and not is_verdict else "not_applied"
+                error.outcome = outcome if request.is_write else None
+                raise error
             # After a cancellation, the next attempt raises it with the right outcome.
             await self.runtime.sleep(random.uniform(pause / 2, pause), scope)
             pause = min(2 * pause, 0.5)
@@ -1025,20 +1182,22 @@ class _Nodes:
             addresses = await self.pool.resolver.addresses(node, limit, scope)
             with scope.aborting(connection.abort):
                 tls = self._trust.context if url.scheme == "https" else None
-                await connection.open(addresses, url.hostname, tls, limit)
+                await connection.open(addresses, self._login.server_name if self._login else url.hostname, tls, limit)
+                if self._login is not None:
+                    await connection.send(self._login.secret_for(connection.tls), time.monotonic() + limit)
             return connection
         except BaseException as cause:
             connection.close()
             if not isinstance(cause, (OSError, ValueError)):
                 raise
             scope.check()
-            advice = _UNTRUSTED if isinstance(cause, ssl.SSLCertVerificationError) else ""
+            advice = f". {_UNTRUSTED}" if isinstance(cause, ssl.SSLCertVerificationError) else ""
             raise KvdError("unreachable", f"{url.netloc}: {cause}{advice}") from cause
 
-    async def _attempt(self, node: int, request: _Request, limit: float, wait: float | None, scope: _Scope) -> _Reply:
-        scope.check()
+    async def _attempt(self, node: int, connection: _Connection, request: _Request, limit: float, wait: float | None,
+                       scope: _Scope) -> _Reply:
         url, pool = self._urls[node], self.pool
-        connection = pool.take_idle(node) or await self._connect(node, limit, scope)
+        sent = time.monotonic(), time.time()
         reader = _ReplyReader(connection, limit * 1.25)
         is_handed_on = False
 
@@ -1052,6 +1211,7 @@ class _Nodes:
                 await connection.send(request.encode(url, limit, wait), time.monotonic() + limit * 1.25)
                 reply, is_reusable = await reader.read(wait or 0)
             answer = _answer(request, reply)
+            self.ids.learn(reply, sent)
             if is_reusable and not scope.is_cancelled and len(pool.idle[node]) < _CONNECTIONS:
                 is_handed_on = True
                 pool.idle[node].append(connection)
@@ -1074,6 +1234,8 @@ class _Nodes:
             if answer.status in _TRANSIENT:
                 scope.check(answer.outcome)
             raise answer
+        self._route.succeed()
+        self._setup_advice = ""
         return answer
 
     async def _undo_late(self, request: _Request, connection: _Connection, reader: _ReplyReader, scope: _Scope) -> None:
@@ -1102,6 +1264,10 @@ class _Request(NamedTuple):
     @property
     def is_write(self) -> bool:
         return self.method != "GET" and self.path != "get"
+
+    @property
+    def is_renewal(self) -> bool:
+        return self.method == "PUT" and self.path in ("leases/", "locks/")
 
     def encode(self, url: urllib.parse.SplitResult, limit: float, wait: float | None) -> bytes:
         timing = {"timeout": _duration(limit), "wait": None if wait is None else _duration(wait)}
@@ -1449,6 +1615,10 @@ class _SocketConnection:
             self._limited(until)
             secure.do_handshake()
 
+    @property
+    def tls(self) -> Any:
+        return self._socket
+
     def _first(self, race: _Race, connecting: selectors.BaseSelector) -> socket.socket:
         while not self._is_aborted:
             if address := race.due():
@@ -1532,6 +1702,12 @@ class _StreamConnection(asyncio.Protocol):
             raise ConnectionError(f"the TLS handshake failed: {str(failure) or 'no answer came'}") from failure
         finally:
             timer.cancel()
+
+    @property
+    def tls(self) -> Any:
+        if self._has_ended:
+            raise ConnectionError("the connection was closed")
+        return self._transport.get_extra_info("ssl_object")
 
     async def _first(self, race: _Race) -> socket.socket:
         async def connect(address: _Address) -> socket.socket:
@@ -1658,6 +1834,127 @@ async def _items_async(next_page: _Pager[_T]) -> AsyncIterator[_T]:
             yield item
 
 
+# Connection strings. No message repeats a part of one, because the secret may be in any place.
+
+
+class _Login:
+    """The token's secret, and the SHA-256 of the only public key that may get it."""
+
+    def __init__(self, secret: bytes, pin: bytes) -> None:
+        self._secret = secret
+        self._pin = pin
+        # During a rotation, a node has two keys, and shows the one with this name.
+        self.server_name = f"{pin[:8].hex()}.kvd"
+
+    def secret_for(self, tls: ssl.SSLSocket | ssl.SSLObject) -> bytes:
+        key = _public_key(tls.getpeercert(True) or b"")
+        if key is None or hashlib.sha256(key).digest() != self._pin:
+            raise _WrongServer("unauthorized", _OTHER_KEY, 401)
+        if tls.selected_alpn_protocol() != _ALPN:
+            raise _WrongServer("unsupported_version", _OLD_NODE, 501)
+        return self._secret
+
+
+def _public_key(der: bytes) -> bytes | None:
+    """Returns the SubjectPublicKeyInfo of a certificate (RFC 5280, section 4.1), or None unless it is strict DER.
+
+    It walks to the key by position. A search for the key's bytes would also find them in another field.
+    """
+    def element(at: int, limit: int, tag: int) -> tuple[int, int]:
+        found, length = der[at:at + 2]
+        body = at + 2
+        if length >= 0x80:
+            size = length - 0x80
+            length = int.from_bytes(der[body:body + size], "big")
+            body += size
+            if length < 0x80 or der[at + 2] == 0:
+                raise ValueError("the length is indefinite, or not minimal")
+        if found != tag or body + length > limit:
+            raise ValueError("the element has another tag, or exceeds its parent")
+        return body, body + length
+
+    with contextlib.suppress(ValueError):
+        at, certificate_end = element(0, len(der), 0x30)
+        at, end = element(at, certificate_end, 0x30)
+        # These are the version, the serial number, the algorithm, the issuer, the validity and the subject.
+        for tag in 0xA0, 0x02, 0x30, 0x30, 0x30, 0x30:
+            _, at = element(at, end, tag)
+        if certificate_end == len(der):
+            return der[at:element(at, end, 0x30)[1]]
+    return None
+
+
+def _find_cluster() -> _Cluster:
+    """Has the rules of kvctl: see "Finding the cluster" in docs/reference/command-line.md."""
+    endpoints, token_file = os.environ.get("KVCTL_ENDPOINTS"), os.environ.get("KVCTL_TOKEN_FILE")
+    if endpoints and ("kvd://" in endpoints or not token_file):
+        return _from("KVCTL_ENDPOINTS", _parse_cluster, endpoints)
+    if token_file:
+        urls, login = _from("KVCTL_TOKEN_FILE", _read_token_file, token_file)
+        return _from("KVCTL_ENDPOINTS", _parse_hosts, endpoints) if endpoints else urls, login
+    directory = os.environ.get("CREDENTIALS_DIRECTORY")
+    if directory and os.path.exists(path := os.path.join(directory, "kvd")):
+        return _from("LoadCredential=kvd", _read_token_file, path)
+    raise ValueError(f"none of KVCTL_ENDPOINTS, KVCTL_TOKEN_FILE and LoadCredential=kvd:PATH is set: {_SOURCES}")
+
+
+def _from(source: str, parse: Callable[[str], _T], text: str) -> _T:
+    try:
+        return parse(text)
+    except ValueError as error:
+        raise ValueError(f"{source}: {error}") from None
+
+
+def _read_token_file(path: str) -> _Cluster:
+    if "kvd://" in path:
+        raise ValueError("expected the path of a file, but got a connection string: put that into KVCTL_ENDPOINTS")
+    try:
+        with open(path, "rb") as file:
+            data = file.read(_TOKEN_FILE_BYTES + 1)
+    except OSError as error:
+        raise ValueError(f"the file cannot be read ({error.strerror}): check its path and its mode. "
+                         "In a systemd unit, pass it with LoadCredential=kvd:PATH") from None
+    if len(data) > _TOKEN_FILE_BYTES:
+        raise ValueError("the file is larger than 64 KiB: check that it is the right one")
+    return _parse_cluster(data.decode(errors="replace"))
+
+
+def _parse_cluster(text: str) -> _Cluster:
+    """Takes one connection string: alone, in a line such as KVCTL_ENDPOINTS='kvd://...', or in JSON."""
+    # The string is ASCII. In UTF-16 or UTF-32, it is the same bytes with zeros between them.
+    lines = re.split(r"[\r\n]", text.replace("\0", "").lstrip("\ufeff\ufffd"))
+    content = "\n".join(line for line in lines if not line.lstrip().startswith(("#", ";")))
+    content = ",".join(part.strip(" \t") for part in content.split(","))
+    found = {re.split(r"""[^!-~]|["'`;]""", rest)[0] for rest in content.split("kvd://")[1:]}
+    if len(found) > 1:
+        raise ValueError(f"there are {len(found)} connection strings: keep one")
+    if not found:
+        raise ValueError(f"there is no connection string with a token: {_SOURCES}")
+    token, at, rest = found.pop().partition("@")
+    name, _, secret = token.partition(":")
+    hosts, _, key = rest.rpartition("/")
+    if not (at and name and secret):
+        raise ValueError(f"the connection string has no token: {_SOURCES}")
+    for part, value, pattern in ("secret", secret, r"[0-9a-fA-F]{32}"), ("key", key, r"[\w-]{43}=?"):
+        if not re.fullmatch(pattern, value):
+            raise ValueError(f"the {part} of the connection string is truncated or malformed: "
+                             "copy all of kvd://NAME:SECRET@HOSTS/KEY, as 'kvctl token create' prints it")
+    return _parse_hosts(hosts), _Login(bytes.fromhex(secret), base64.urlsafe_b64decode(key[:43] + "="))
+
+
+def _parse_hosts(hosts: str) -> list[urllib.parse.SplitResult]:
+    pattern = r"([\w.-]{1,253}|\[([\w:.%-]+)])(?::(\d{1,5}))?"
+    parts, urls = hosts.split(","), []
+    for part in parts:
+        with contextlib.suppress(ValueError):
+            host = re.fullmatch(pattern, part.strip(), re.ASCII)
+            if host and 0 < (port := int(host[3] or 7400)) < 65536 and (not host[2] or ipaddress.IPv6Address(host[2])):
+                urls.append(urllib.parse.urlsplit(f"https://{host[1]}:{port}"))
+    if len(urls) < len(parts):
+        raise ValueError("write the hosts as HOST or HOST:PORT, with commas between them. A local socket does not work")
+    return urls
+
+
 # Arguments. They are checked before anything is sent.
 
 
@@ -1701,6 +1998,12 @@ def _seconds(name: str, seconds: Any, least: float, most: float = math.inf) -> f
     if not least <= float(number) <= most:
         raise _invalid(f"'{name}' must be from {least:g} to {most:g} seconds, not {seconds}")
     return float(number)
+
+
+def _read(stale_ok: object) -> str:
+    if not isinstance(stale_ok, bool):
+        raise TypeError(f"the argument 'stale_ok' must be True or False, not {_type_of(stale_ok)}")
+    return "local" if stale_ok else "quorum"
 
 
 def _ttl(ttl: object) -> str | None:
@@ -1756,13 +2059,15 @@ def _parse_urls(urls: Sequence[str]) -> list[urllib.parse.SplitResult]:
     parsed = []
     with contextlib.suppress(ValueError):
         parsed = [urllib.parse.urlsplit(str(url)) for url in urls]
+    if any(url.scheme == "kvd" for url in parsed):
+        raise ValueError("a connection string has all hosts and the token: pass it alone, not in a list")
     if any("@" in url.netloc for url in parsed):
         raise ValueError("a URL must not contain a user or a password: pass the secret as the argument token")
     # A password with a slash looks like a port, and reading such a port raises an error that quotes it.
     with contextlib.suppress(ValueError):
         if parsed and all(url.scheme in ("http", "https") and url.hostname and url.port != 0 for url in parsed):
             return parsed
-    raise ValueError('urls must be a list such as ["https://host1:7402", "https://host2:7402"]')
+    raise ValueError(f"the first argument is invalid: {_SOURCES}")
 
 
 def _type_of(argument: object) -> str:
@@ -1802,7 +2107,9 @@ def _answer(request: _Request, reply: _Reply) -> _Reply | KvdError:
             if (request.method, request.path, reply.status, failure["error"]) == ("GET", "keys/", 404, "not_found"):
                 return reply
             # The advice for other failures is about retries, which the client has made already.
-            advice = f": {failure['advice']}" if reply.status in (400, 413) and failure.get("advice") else ""
+            advice = f": {failure['advice']}" if reply.status in (400, 401, 403, 413) and failure.get("advice") else ""
+            # A node of 0.4.0 advises an option that this client lacks.
+            advice = re.sub(r", or [^,]*per_partition=true", "", advice)
             return KvdError(failure["error"], failure["message"] + advice, reply.status, failure["outcome"])
     # A proxy may replace any answer, so the status does not tell whether it has passed the request on.
     raise KvdError("http_error", f"status {reply.status}{_FOREIGN}", reply.status, "unknown")
@@ -1833,14 +2140,15 @@ def _page_hash(etag: str) -> str:
     return str(re.findall(r'"([0-9a-f]{32})\b', etag)[0])
 
 
-def _record(key: bytes, value: bytes, revision: str, lease: str | None) -> Record:
+def _record(key: bytes, value: bytes, revision: str, lease: str | None, achieved: str | None = None) -> Record:
     record = Record(key.decode(errors="surrogateescape"), value, revision)
     record.lease = lease
+    record.stale = achieved == "nearest"
     return record
 
 
 def _record_of(line: Mapping[str, Any]) -> Record:
-    return _record(_bytes(line["key"]), _bytes(line["value"]), line["revision"], line.get("lease"))
+    return _record(_bytes(line["key"]), _bytes(line["value"]), line["revision"], line.get("lease"), line["achieved"])
 
 
 def _bytes(field: Mapping[str, str]) -> bytes:

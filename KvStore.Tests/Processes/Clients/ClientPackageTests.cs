@@ -43,11 +43,7 @@ internal sealed class ClientPackageTests
         if (!Directory.Exists(s_types)) Assert.Ignore("'./build.sh test --slow' unpacks @types/node");
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         foreach (var file in (string[])["example.py", "example.mjs", "service.py", "service.mts"])
-        {
-            var text = _cluster.ApiPorts.Index().Aggregate(
-                _guide[file], (changed, node) => changed.Replace($"host{node.Index + 1}:7402", $"127.0.0.1:{node.Item}"));
-            File.WriteAllText($"{_directory}/{file}", text);
-        }
+            File.WriteAllText($"{_directory}/{file}", _guide[file]);
 
         // The repository has the working tree's files, which need not be committed.
         Run($$"""
@@ -89,7 +85,7 @@ internal sealed class ClientPackageTests
     public void The_first_program_runs(string command)
     {
         Operate("put", "{shop}/news", "the end");
-        var output = Run(command);
+        var output = Run($"KVCTL_TOKEN_FILE=shop.token {command}");
         output.ShouldStartWith("9\n");
         output.ShouldContain("hello again");
     }
@@ -127,8 +123,7 @@ internal sealed class ClientPackageTests
         File.WriteAllText($"{_directory}/common.cts", $$"""
             import { readFileSync } from "node:fs";
             import kvd = require("kvd-client");
-            const options = { token: readFileSync("shop.token", "utf8"), ca: readFileSync("ca.pem") };
-            const kv = new kvd.Client(["https://localhost:{{_cluster.ApiPorts[0]}}"], options);
+            const kv = new kvd.Client(readFileSync("shop.token", "utf8"));
             kv.lock("{shop}/common", () => console.log(...Object.keys(kvd).sort()));
             """);
         Run("""
@@ -185,7 +180,8 @@ internal sealed class ClientPackageTests
         return seconds;
 
         BackgroundProcess Start(int port) => new("sh", "-c",
-            $"cd {_directory}; PYTHONPATH=wheel exec " + (isPython ? $"{Python} -m uvicorn service:app --port {port}" : "node service.mjs"));
+            $"cd {_directory}; KVCTL_TOKEN_FILE=shop.token PYTHONPATH=wheel exec "
+            + (isPython ? $"{Python} -m uvicorn service:app --port {port}" : "node service.mjs"));
     }
 
     private static double SecondsToStop(BackgroundProcess service)

@@ -1,8 +1,10 @@
 // Runs the calls of drivers.py: one in each line of the input, with a line of output for each.
 
 import { createInterface } from "node:readline";
+import { inspect } from "node:util";
 import { Client, KvdError } from "../../../packaging/clients/kvd.mjs";
 
+const clients = new Map();
 const open = new Map();
 const texts = result => Array.isArray(result) ? result.map(texts) : result?.text ?? result;
 
@@ -16,7 +18,10 @@ function hold(key, acquire) {
 }
 
 async function call(urls, timeout, method, key, ...rest) {
-  const kv = new Client(urls.split(" "), { timeoutMs: timeout * 1000 });
+  if (method === "set_environment") return void Object.assign(process.env, key);
+  if (method === "set_clock_error") return void (Date.now = () => new Date().getTime() + key * 1000);
+  const kv = clients.get(`${urls} ${timeout}`) ?? new Client(urls ?? undefined, { timeoutMs: timeout * 1000 });
+  if (urls) clients.set(`${urls} ${timeout}`, kv);
   const ttlMs = rest[0] * 1000;
   switch (method) {
     case "lock": return hold(key, work => kv.lock(key, work, { ttlMs, waitMs: 0 }));
@@ -40,6 +45,6 @@ async function call(urls, timeout, method, key, ...rest) {
 createInterface({ input: process.stdin }).on("close", () => process.exit()).on("line", async line => {
   const [name, ...words] = JSON.parse(line);
   const answer = await call(...words).then(result => [texts(result), null], error => error instanceof KvdError
-    ? [null, [error.code, error.message, error.status, error.outcome]] : [error.stack, null]);
+    ? [null, [error.code, error.message, error.status, error.outcome]] : [inspect(error), null]);
   console.log(JSON.stringify([name, ...answer]));
 });

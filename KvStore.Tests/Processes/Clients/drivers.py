@@ -1,11 +1,13 @@
-"""Gives the three clients one interface for pages.py. A record becomes its text, and its key names a holder."""
+"""Gives the three clients one interface. A record becomes its text, and its key names a holder."""
 
 import asyncio
 import functools
 import json
+import os
 import pathlib
 import subprocess
 import threading
+import time
 import uuid
 from concurrent.futures import Future
 from typing import Any
@@ -21,10 +23,17 @@ class Blocking:
     kind: Any = kvd.Client
 
     def __init__(self) -> None:
-        self._client = functools.cache(lambda urls, timeout: self.kind(urls.split(), timeout=timeout))
+        self._client = functools.cache(lambda urls, timeout: self.kind(cluster_of(urls), timeout=timeout))
         self._open: dict[str, Any] = {}
 
-    def call(self, urls: str, timeout: float, method: str, key: Any, *rest: Any) -> Any:
+    def set_environment(self, variables: dict[str, str]) -> None:
+        os.environ.update(variables)
+        self._client.cache_clear()
+
+    def set_clock_error(self, seconds: float) -> None:
+        mock.patch("time.time", lambda: time.time_ns() / 1e9 + seconds).start()
+
+    def call(self, urls: Any, timeout: float, method: str, key: Any, *rest: Any) -> Any:
         kv = self._client(urls, timeout)
         if method in ("lock", "grant", "register"):
             options: Any = {"lock": {"wait": 0}, "grant": {}, "register": {"value": "v"}}[method]
@@ -80,10 +89,16 @@ class Node:
         self._pending: dict[str, Future[Any]] = {}
         threading.Thread(target=self._read, daemon=True).start()
 
-    def call(self, *call: Any) -> Any:
+    def set_environment(self, variables: dict[str, str]) -> None:
+        self.call(None, 0, "set_environment", variables)
+
+    def set_clock_error(self, seconds: float) -> None:
+        self.call(None, 0, "set_clock_error", seconds)
+
+    def call(self, urls: Any, *call: Any) -> Any:
         name = uuid.uuid4().hex
         self._pending[name] = Future()
-        self._process.stdin.raw.write(json.dumps([name, *call]).encode() + b"\n")
+        self._process.stdin.raw.write(json.dumps([name, cluster_of(urls), *call]).encode() + b"\n")
         result, failure = self._pending[name].result(timeout=90)
         if failure:
             raise kvd.KvdError(*failure)
@@ -93,6 +108,10 @@ class Node:
         for line in self._process.stdout:
             name, *answer = json.loads(line)
             self._pending[name].set_result(answer)
+
+
+def cluster_of(urls: Any) -> Any:
+    return urls.split() if str(urls).startswith("http") else urls
 
 
 def texts(result: Any) -> Any:

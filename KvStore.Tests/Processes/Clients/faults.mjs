@@ -53,6 +53,8 @@ function keepsLock(client, fault) {
 
 async function slowLookups() {
   const relay = await startRelay();
+  // The client then begins with the first URL.
+  Math.random = () => 0.5;
   const real = dns.lookup;
   let delayMs = 0;
   dns.lookup = (_, ...rest) => setTimeout(delayMs).then(() => real("127.0.0.1", ...rest));

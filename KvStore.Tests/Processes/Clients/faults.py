@@ -99,6 +99,7 @@ def untrusted_certificate() -> None:
 def slow_lookups() -> None:
     """The holder's lookups become slow when its node stops. The others take longer than a whole request may."""
     first, second = Relay(), Relay()
+    mock.patch("random.SystemRandom.shuffle").start()
     slow = {port}
     resolve(["127.0.0.1"], lambda service: service in slow and time.sleep(4.5))
 

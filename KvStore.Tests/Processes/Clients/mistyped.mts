@@ -35,3 +35,6 @@ const fence: bigint = await kv.lock("k", async held => await kv.batch([held.chec
 await kv.put("k", record.text);
 // @ts-expect-error
 await kv.put("k", `${fence}`, { ttl: 5 });
+for await (const records of new Client().watch("k", { staleOk: true })) console.log(records.stale, record?.stale);
+// @ts-expect-error
+await new Client("kvd://").lock("k", () => {}, { staleOk: true });

@@ -25,6 +25,12 @@ def plain_dicts_still_pass(kv: kvd.Client, record: kvd.Record) -> None:
     kv.batch([mixed, {"op": "put", "key": "k", "value": {"base64": "/wA="}}])
 
 
+def is_stale(kv: kvd.Client) -> bool:
+    plain = next(kv.watch("k"))
+    plain = dict(plain)
+    return next(kv.watch("k", stale_ok=True)).stale or plain["k"].stale
+
+
 def mistakes_fail() -> None:
     kvd.Put(op="put", key="k")  # type: ignore
     kvd.Put(op="put", key="k", value=5)  # type: ignore

@@ -60,6 +60,7 @@ class Route:
         self.key = uuid.uuid4().hex
         self.url = f"http://127.0.0.1:{proxy.server_address[1]}/{self.key}"
         self.pages: Any = itertools.repeat(None)
+        self.ids: list[str] = []
         routes[self.key] = self
 
 
@@ -70,6 +71,7 @@ class Handler(socketserver.StreamRequestHandler):
             headers = http.client.parse_headers(self.rfile)
             body = self.rfile.read(int(headers["Content-Length"]))
             _, key, path = target.split("/", 2)
+            routes[key].ids.append(headers["Idempotency-Key"])
             page = next(routes[key].pages, None)
             if page and page.is_interim:
                 self.wfile.write(page.encode() * 2)
@@ -161,8 +163,22 @@ def check_repeats() -> None:
     route.pages = iter([page])
     failure = outcome_of(route.url, 30, "lock", route.key + "lock", 60)
     assert (failure.code, failure.outcome) == ("condition_failed", "unknown")
-    route.pages = itertools.repeat(page._replace(status=404))
-    assert driver.call(f"{route.url} {Route().url}", 30, "add", route.key, 1) == 2
+    other = Route()
+    route.pages = other.pages = iter([page._replace(status=404)])
+    assert driver.call(f"{route.url} {other.url}", 30, "add", route.key, 1) == 2
+
+
+def check_ids(clock_error: int) -> None:
+    """Each first answer is lost. Only the first write needs a UUID, and so does the first one after a suspend."""
+    route = Route()
+    route.pages = itertools.cycle([Page(502, "text/html", False, True), None])
+    driver.set_clock_error(clock_error)
+    assert [driver.call(route.url, 30, "add", route.key, 1) for _ in range(3)] == [1, 2, 3]
+    driver.set_clock_error(clock_error + 3600)
+    assert driver.call(route.url, 30, "add", route.key, 1) == 4
+    first, *timed, last = dict.fromkeys(route.ids)
+    assert uuid.UUID(first) and uuid.UUID(last) and len(timed) == 2
+    assert all(60 < int(each.split(":")[0]) / 1000 - time.time_ns() / 1e9 < 120 for each in timed), timed
 
 
 routes: dict[str, Route] = {}
@@ -180,3 +196,5 @@ with ThreadPoolExecutor(16) as pool:
     for check in check_holders, check_running_watch:
         list(pool.map(check, [page for page in pages if not page.precedes_answer]))
 check_repeats()
+for seconds in -3600, 0, 3600:
+    check_ids(seconds)

@@ -1,4 +1,7 @@
-"""The scenarios of ClientLanguageTests. Arguments: the scenario, a key prefix, and the URLs."""
+"""The scenarios of ClientLanguageTests. Arguments: the scenario, a key prefix, and the URLs.
+
+ClientStringTests passes only a dead URL, and has the connection string in the environment.
+"""
 
 import asyncio
 import gc
@@ -10,12 +13,17 @@ import time
 import traceback
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from examples import examples_of
 from kvd import AsyncClient, Client, KvdError
 
 scenario, prefix, *urls = sys.argv[1:]
-kv = Client(urls, timeout=60)
+cluster = urls if urls[1:] else None
+if cluster:
+    # The tests choose the first URL: a dead one, or that of a primary.
+    mock.patch("random.SystemRandom.shuffle").start()
+kv = Client(cluster, timeout=60)
 
 
 def failure(call):
@@ -78,7 +86,8 @@ def data():
     assert len(next(watch)) == 5
 
     assert failure(lambda: Client([urls[0]], timeout=0.3).put(key, "v")) == ("unreachable", "not_applied")
-    assert failure(lambda: Client([urls[1] + "/wrong"]).get(key))[1] is None
+    if cluster:
+        assert failure(lambda: Client([urls[1] + "/wrong"]).get(key))[1] is None
 
 
 def locks():
@@ -140,7 +149,7 @@ def leases():
 def stopping():
     key = prefix + "lock"
     with kv.lock(key) as held, ThreadPoolExecutor(2) as pool:
-        other = Client(urls, timeout=60)
+        other = Client(cluster, timeout=60)
         watch = other.watch(prefix)
         next(watch)
         rest = pool.submit(list, watch)
@@ -178,7 +187,7 @@ async def tasks():
     # Sockets must be closed, not collected.
     gc.disable()
     before = resources()
-    async with AsyncClient(urls, timeout=60) as akv:
+    async with AsyncClient(cluster, timeout=60) as akv:
         await akv.put(prefix + "k", "v")
         assert {record.text for record in await asyncio.gather(*(akv.get(prefix + "k") for _ in range(1000)))} == {"v"}
         assert len(resources()[0]) < 150
@@ -272,11 +281,47 @@ def mistakes():
 
     for url, advice in (("http://shop:SECRET@127.0.0.1:1", "token"), ("kvd://shop:SECRET@127.0.0.1:1", "token"),
                         ("http://shop:SECRET/a@127.0.0.1:1", "such as")):
-        message = refusal(ValueError, lambda: Client([urls[1], url]))
+        message = refusal(ValueError, lambda: Client([urls[0], url]))
         assert advice in message and "SECRET" not in message
     assert "SECRET" not in refusal(ValueError, lambda: Client(urls, token="SECRET\nmore"))
-    distrusting = Client([urls[1].replace("http", "https")], timeout=3)
-    assert "ca_file" in refusal(KvdError, lambda: distrusting.get("k"))
+    if cluster:
+        distrusting = Client([urls[1].replace("http", "https")], timeout=3)
+        assert "ca_file" in refusal(KvdError, lambda: distrusting.get("k"))
+    else:
+        host = os.environ["KVCTL_ENDPOINTS"].split(",")[1]
+        for scheme in "http", "https":
+            assert "usually 7402" in refusal(KvdError, lambda: Client([f"{scheme}://{host}"], timeout=2).get("k"))
+
+
+def retired():
+    """The test rotates the connection string, and ends the old one."""
+    with kv.lock(prefix) as held:
+        watch = kv.watch(prefix + "none")
+        next(watch)
+        print("ready")
+        assert failure(lambda: next(watch))[0] == "unauthorized"
+        input()
+        held.lost.wait()
+    assert "kvctl token" in refusal(KvdError, lambda: kv.get(prefix))
+
+
+def stale():
+    """The test stops two nodes, and starts them after the second line."""
+    keys = [f"{prefix}{number}" for number in range(20)]
+    for key in keys:
+        kv.put(key, "v")
+    assert not next(kv.watch(prefix, stale_ok=True)).stale and not kv.get(keys[0], stale_ok=True).stale
+    print("ready")
+    input()
+    watch = kv.watch(prefix, stale_ok=True)
+    first = next(watch)
+    assert first.stale and len(first) == 20 and next(kv.watch(prefix + "none", stale_ok=True)).stale
+    key = next(record.key for record in kv.get_many(keys, stale_ok=True) if record.stale)
+    assert kv.get(key, stale_ok=True).stale and next(kv.scan(prefix, stale_ok=True)).stale
+    assert failure(lambda: Client(timeout=3).get(key))[0] in ("no_quorum", "deadline_exceeded")
+    print("stale")
+    current = next(watch)
+    assert current == first and not current.stale and not current[key].stale
 
 
 def examples():
@@ -313,7 +358,7 @@ def examples():
 
 
 def outage():
-    impatient = Client(urls, timeout=0.5)
+    impatient = Client(cluster, timeout=0.5)
     with kv.lock(prefix + "other"), impatient.lock(prefix, ttl=3) as held:
         print("ready")
         input()
