@@ -126,7 +126,7 @@ internal sealed class ClientStringTests
     {
         var refused = _cluster.Operate([.. rotation, "--finish"]);
         refused.ExitCode.ShouldNotBe(0);
-        $"{refused}".ShouldContain("127.0.0.1");
+        $"{refused}".ShouldContain("clients are still connected with an old connection string");
         _cluster.Done([.. rotation, "--finish", "--force"]);
     }
 
