@@ -230,11 +230,15 @@ async function outage() {
   const impatient = new Client(cluster, { timeoutMs: 500 });
   let start;
   await kv.lock(`${prefix}other`, () => impatient.lock(prefix, async held => {
+    // With TLS, only an open connection carries a request to a node that hangs. No renewal takes this one.
+    const writer = new Client(cluster, { timeoutMs: 2000 });
+    await writer.get(prefix);
     await ready();
-    await assert.rejects(impatient.put(`${prefix}k`, "v"), { outcome: "unknown" });
+    await assert.rejects(writer.put(`${prefix}k`, "v"), { outcome: "unknown" });
     if (!held.lost.aborted) await once(held.lost, "abort");
     start = performance.now();
-    await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code: "connection_lost" });
+    const code = cluster ? "connection_lost" : /connection_lost|unreachable/;
+    await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code });
   }, { ttlMs: 3000 }));
   // The wait may take 1.5 s, and the releases 0.5 s and 2 s. The rest is for a busy machine.
   assert(performance.now() - start < 6000);

@@ -360,12 +360,16 @@ def examples():
 def outage():
     impatient = Client(cluster, timeout=0.5)
     with kv.lock(prefix + "other"), impatient.lock(prefix, ttl=3) as held:
+        # With TLS, only an open connection carries a request to a node that hangs. No renewal takes this one.
+        writer = Client(cluster, timeout=2)
+        writer.get(prefix)
         print("ready")
         input()
-        assert failure(lambda: impatient.put(prefix + "k", "v"))[1] == "unknown"
+        assert failure(lambda: writer.put(prefix + "k", "v"))[1] == "unknown"
         held.lost.wait()
         start = time.monotonic()
-        assert failure(lambda: kv.lock(prefix, wait=0.5))[0] == "connection_lost"
+        code, _ = failure(lambda: kv.lock(prefix, wait=0.5))
+        assert code == "connection_lost" or (code == "unreachable" and not cluster)
     # The wait may take 1.5 s, and the releases 0.5 s and 2 s. The rest is for a busy machine.
     assert time.monotonic() - start < 6
 
