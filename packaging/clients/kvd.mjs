@@ -26,6 +26,8 @@ const FIELDS = new Map([
 const COMMON_FIELDS = ["op", "key", "if_absent", "if_present", "if_version", "print_old"];
 /** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
 const POLL_MS = 10_000;
+/** After a failure, the watches of a process return about so far apart. Their handshakes would delay the renewals. */
+const WATCH_GAP_MS = 50;
 /** How long a request may take beyond the end of a lock's wait. */
 const OVERTIME_MS = 1000;
 /** How long a release tries: usually, and while the program stops. */
@@ -73,6 +75,8 @@ const WRONG_SERVERS = [
 ];
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** Counts the watches of all clients that wait for a change. */
+let waitingWatches = 0;
 
 /**
  * @typedef {import("./kvd.mjs").Client} DeclaredClient
@@ -239,6 +243,7 @@ export class Client {
       let reply;
       const staleOk = query.read === "local";
       try {
+        waitingWatches++;
         reply = await this.#nodes.request("GET", "keys", query, { ...known, signal });
         if (reply.status === 304) continue;
         const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal, staleOk })
@@ -247,6 +252,8 @@ export class Client {
       } catch (error) {
         if (last === null || !hasStatus(error, TRANSIENT)) throw error;
         continue;
+      } finally {
+        waitingWatches--;
       }
       // A node can wait for only one page. So a larger prefix is polled.
       const isLarge = reply.headers["kvd-cursor"] !== undefined;
@@ -366,9 +373,14 @@ function abortOnExpiry(lost, leftMs) {
     };
     Object.defineProperty(signal, name, { get, configurable: true });
   }
-  (async () => {
-    while (await sleep(Math.max(1, Math.min(leftMs(), LOOK_MS)), signal)) look();
-  })();
+  // `sleep` would ask the signal, and each question reads a file in /proc.
+  const tick = () => {
+    const ms = leftMs();
+    timer = setTimeout(tick, Math.max(1, Math.min(ms, LOOK_MS)));
+    if (ms <= 0) look();
+  };
+  let timer = setTimeout(tick, 1);
+  onAbort(signal, () => clearTimeout(timer));
 }
 
 /** Has a lease, which it renews in the background until its release. */
@@ -748,7 +760,9 @@ class Nodes {
           throw error;
         }
       }
-      await sleep(pauseMs * (1 + Math.random()) / 2, signal, isDetached);
+      const watches = method === "GET" && waitMs !== undefined ? waitingWatches : 0;
+      const spreadMs = Math.min(watches * WATCH_GAP_MS, POLL_MS, (deadline - performance.now()) / 2);
+      await sleep(pauseMs / 2 + Math.random() * (Math.max(pauseMs, spreadMs) - pauseMs / 2), signal, isDetached);
     }
   };
 

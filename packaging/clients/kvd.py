@@ -30,7 +30,7 @@ import uuid
 import warnings
 from collections.abc import (AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping,
                              Sequence)
-from typing import Any, Literal, NamedTuple, TypedDict, TypeVar, Union, overload
+from typing import Any, ClassVar, Literal, NamedTuple, TypedDict, TypeVar, Union, overload
 
 __version__ = "0.5.0"
 __all__ = ["Add", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Check", "Client", "Delete",
@@ -45,6 +45,8 @@ _FIELDS = {"put": ("value", "ttl", "lease"), "add": ("value", "min", "max", "ttl
 _COMMON_FIELDS = ("op", "key", "if_absent", "if_present", "if_version", "print_old")
 # A node that hangs delays a watch or a lock for this many seconds, plus the time of one attempt.
 _POLL_SECONDS = 10.0
+# After a failure, the watches of a process return about so far apart. Their handshakes would delay the renewals.
+_WATCH_GAP_SECONDS = 0.05
 # How long a request may take beyond the end of a lock's wait.
 _OVERTIME_SECONDS = 1.0
 # How long a release tries: usually, and while the program stops. Running requests get as long after close().
@@ -432,6 +434,9 @@ class Client:
 
 
 class _Watch:
+    # Those of all clients that wait for a change.
+    waiting: ClassVar[set[_Watch]] = set()
+
     def __init__(self, client: AsyncClient, prefix: bytes, stale_ok: bool) -> None:
         self._client = client
         self._prefix = prefix
@@ -443,11 +448,14 @@ class _Watch:
     async def next(self) -> list[Records] | None:
         while not self._closing.is_cancelled:
             try:
+                self.waiting.add(self)
                 records = await self._poll()
             except KvdError as error:
                 if error.code == "cancelled" or (self._last is not None and error.status in _TRANSIENT):
                     continue
                 raise
+            finally:
+                self.waiting.discard(self)
             if records is not None and (records, records.stale) != self._last:
                 self._last = dict(records), records.stale
                 return [records]
@@ -1170,8 +1178,10 @@ class _Nodes:
                 outcome = "unknown" if failures.is_unknown and not is_verdict else "not_applied"
                 error.outcome = outcome if request.is_write else None
                 raise error
+            watches = len(_Watch.waiting) if request.method == "GET" and wait is not None else 0
+            spread = min(watches * _WATCH_GAP_SECONDS, _POLL_SECONDS, (deadline - time.monotonic()) / 2)
             # After a cancellation, the next attempt raises it with the right outcome.
-            await self.runtime.sleep(random.uniform(pause / 2, pause), scope)
+            await self.runtime.sleep(random.uniform(pause / 2, max(pause, spread)), scope)
             pause = min(2 * pause, 0.5)
 
     async def _connect(self, node: int, limit: float, scope: _Scope) -> _Connection:
