@@ -1,6 +1,9 @@
+using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
+using KvStore.Protocol.Checksums;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Hosting;
 using KvStore.Tests.Manual;
 
@@ -19,6 +22,21 @@ internal static class ClientTargets
             Read = bytes => Decoded.Of(Encoding.UTF8.GetBytes(string.Join(',', KvClientOptions.Parse(Encoding.UTF8.GetString(bytes.Span)).Endpoints))),
             Refuses = [typeof(FormatException)],
             BytesPerByte = 4000,
+        },
+        new DecoderTarget
+        {
+            Name = "client-fallback",
+            Covers = ["FallbackCopy.Decode"],
+            Valid = random => new FallbackCopy(
+                (UInt128)random.NextInt64(), DateTimeOffset.FromUnixTimeSeconds(random.Next()),
+                [[new("a/key"u8.ToArray(), new byte[random.Next(40)], default, null)], []]).Encode()!,
+            Read = bytes => FallbackCopy.Decode(bytes.Span) is { } copy ? Decoded.Of(copy.Encode()!) : Decoded.Refused,
+            Checksums = bytes =>
+            {
+                if (bytes.Length >= 4) BinaryPrimitives.WriteUInt32LittleEndian(bytes[^4..], Crc32C.Of(bytes[..^4]));
+            },
+            RoundTrips = true,
+            BytesPerByte = 100,
         },
         new DecoderTarget
         {

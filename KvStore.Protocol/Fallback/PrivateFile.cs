@@ -1,0 +1,94 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace KvStore.Protocol.Fallback;
+
+/// <summary>
+/// A small file that only its owner may read, in a folder that another program can write. An exclusive create, a rename
+/// and an unlink follow no link, so a link that appears at any moment redirects no write.
+/// </summary>
+/// <param name="path">A full path.</param>
+internal sealed partial class PrivateFile(string path)
+{
+    private const string TemporaryMark = ".kvd-new-";
+    private const int ReadOnlyCloseOnExec = 0x80000;
+
+    private string Folder => Path.GetDirectoryName(path) ?? path;
+
+    /// <returns>Its first bytes: none unless it is a regular file, and null if the path is free.</returns>
+    public byte[]? Head(int maxBytes)
+    {
+        var status = new FileInfo(path);
+        if (status.LinkTarget is not null || Directory.Exists(path)) return [];
+        if (!status.Exists) return null;
+
+        // Pipes and devices have no length, and opening one could block.
+        if (status.Length == 0) return [];
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        var bytes = new byte[file.CanSeek ? Math.Min(file.Length, maxBytes) : 0];
+        file.ReadExactly(bytes);
+        return bytes;
+    }
+
+    /// <summary>After a crash, the file has all old bytes or all new ones.</summary>
+    public void Replace(ReadOnlySpan<byte> bytes)
+    {
+        // Another instance of the service may be writing a younger one.
+        DeleteTemporaries(before: DateTime.UtcNow.AddMinutes(-1));
+        var temporary = $"{path}{TemporaryMark}{Guid.NewGuid():N}";
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = 0 };
+        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        try
+        {
+            using (var file = new FileStream(temporary, options))
+            {
+                file.Write(bytes);
+                file.Flush(flushToDisk: true);
+            }
+
+            File.Move(temporary, path, overwrite: true);
+        }
+        finally
+        {
+            File.Delete(temporary);
+        }
+
+        SyncFolder();
+    }
+
+    /// <summary>Also deletes what a crash in <see cref="Replace"/> has left.</summary>
+    /// <returns>Whether the file existed.</returns>
+    public bool Delete()
+    {
+        if (!Directory.Exists(Folder)) return false;
+        var existed = File.Exists(path);
+        File.Delete(path);
+        DeleteTemporaries(before: DateTime.MaxValue);
+        if (existed) SyncFolder();
+        return existed;
+    }
+
+    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Open(string name, int flags);
+
+    private void DeleteTemporaries(DateTime before)
+    {
+        var start = path + TemporaryMark;
+        foreach (var other in Directory.GetFiles(Folder, $"*{TemporaryMark}*"))
+        {
+            var isOwn = other.StartsWith(start, StringComparison.Ordinal)
+                && Guid.TryParseExact(other.AsSpan(start.Length), "N", out _);
+            if (isOwn && File.GetLastWriteTimeUtc(other) < before) File.Delete(other);
+        }
+    }
+
+    /// <summary>.NET cannot open a folder.</summary>
+    private void SyncFolder()
+    {
+        if (!OperatingSystem.IsLinux()) return;
+        var descriptor = Open($"{Folder}/.", ReadOnlyCloseOnExec);
+        if (descriptor < 0) throw new IOException("its folder cannot be opened for a sync");
+        using var folder = new SafeFileHandle(descriptor, ownsHandle: true);
+        RandomAccess.FlushToDisk(folder);
+    }
+}

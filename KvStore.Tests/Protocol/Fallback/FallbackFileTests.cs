@@ -1,0 +1,142 @@
+using System.Text;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Tests.Chaos.Nodes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Protocol.Fallback;
+
+[Parallelizable]
+internal sealed class FallbackFileTests
+{
+    private static readonly KvException s_refusal = new(KvError.Unauthorized, "revoked");
+
+    private readonly List<string> _warnings = [];
+    private string _folder = "";
+
+    private string Location => Path.Combine(_folder, "kvd");
+
+    public static ScanRecord[][] One(string key, string value) =>
+        [[new(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value), default, null)]];
+
+    [SetUp]
+    public void Create()
+    {
+        _folder = Directory.CreateTempSubdirectory("kvd-fallback-").FullName;
+        _warnings.Clear();
+    }
+
+    [TearDown]
+    public void Delete() => Directory.Delete(_folder, recursive: true);
+
+    [Test]
+    public void A_copy_is_private_and_outlasts_a_token_rotation_and_new_endpoints()
+    {
+        Open().Load().ShouldBeNull();
+        Open().Save(One("a/K", "old"));
+        Open().Save(One("a/K", "new"));
+        Open(secret: 2, endpoint: "other:1").Load()!.Records[0][0].ValueText.ShouldBe("new");
+        new FileInfo(Location).UnixFileMode.ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        Directory.GetFiles(_folder).ShouldBe([Location]);
+        _warnings.ShouldBeEmpty();
+    }
+
+    [Test]
+    public void The_format_does_not_change()
+    {
+        var origin = FallbackCopy.OriginOf(KvClientOptions.Parse("b:1,a:1"), ["a/"u8.ToArray()]);
+        var copy = new FallbackCopy(origin, DateTimeOffset.FromUnixTimeSeconds(1), One("a/K", "v"));
+        Convert.ToBase64String(copy.Encode()!)
+            .ShouldBe("a3ZkLWZhbGxiYWNrAYILgG4Anl0tc7Vt/6d1hLnoAwAAAAAAAAEAAAADAGEvSwEAAAB2sFJOyQ==");
+        copy.Describe(copy.SavedAt.AddHours(3)).ShouldBe("the fallback copy of 1970-01-01 00:00:01Z (3 h old)");
+    }
+
+    [Test]
+    public void A_copy_serves_only_its_prefixes_and_its_cluster()
+    {
+        Open().Save(One("a/K", "v"));
+        Open(prefix: "a").Load().ShouldBeNull();
+        Open(pin: 2).Load().ShouldBeNull();
+        Open(pin: 0).Save(One("a/K", "v"));
+        Open(pin: 0, endpoint: "other:1").Load().ShouldBeNull();
+        Open().Save(One("b", "v"));
+        Open().Load().ShouldBeNull();
+        _warnings.Count.ShouldBe(4);
+    }
+
+    [Test]
+    public void Any_damage_gets_a_remedy_and_shows_no_value()
+    {
+        Open().Save(One("a/K", "hunter2"));
+        var whole = File.ReadAllBytes(Location);
+        for (var at = 0; at < whole.Length; at++)
+        {
+            byte[] flipped = [.. whole[..at], (byte)(whole[at] ^ 1), .. whole[(at + 1)..]];
+            foreach (var damaged in (byte[][])[whole[..at], flipped])
+            {
+                _warnings.Clear();
+                File.WriteAllBytes(Location, damaged);
+                Open().Load().ShouldBeNull();
+                _warnings.ShouldHaveSingleItem().ShouldContain(at < FallbackCopy.Magic.Length ? "delete it" : "replaces");
+                _warnings[0].ShouldNotContain("hunter");
+            }
+        }
+
+        Open().Save(One("a/K", "v"));
+        Open().Load().ShouldNotBeNull();
+    }
+
+    [TestCase("echo precious > kvd")]
+    [TestCase("touch kvd")]
+    [TestCase("mkdir kvd")]
+    [TestCase("mkfifo kvd")]
+    [TestCase("ln -s valid kvd")]
+    [TestCase("ln -s missing kvd")]
+    public void Anything_else_at_the_path_is_left_alone(string command)
+    {
+        Open().Save(One("a/K", "v"));
+        Shell($"mv kvd valid; {command}; ls -li --full-time -d kvd* valid > before");
+        var file = Open();
+        file.Load().ShouldBeNull();
+        file.Save(One("a/K", "other"));
+        file.DeleteIfRefused(s_refusal);
+        Shell("ls -li --full-time -d kvd* valid | cmp - before; test ! -e missing");
+        _warnings.ShouldHaveSingleItem().ShouldContain("name another path");
+    }
+
+    [Test]
+    public void The_size_is_limited()
+    {
+        Open().Save(One("a/K", "v"));
+        Open().Save(One("a/K", new string('x', FallbackCopy.MaxBytes)));
+        _warnings.ShouldHaveSingleItem().ShouldContain("more than 8 MiB");
+        Open().Load().ShouldNotBeNull();
+        Shell("truncate -s 5G kvd");
+        Open().Load().ShouldBeNull();
+    }
+
+    [Test]
+    public void Only_an_authenticated_refusal_deletes_the_copy_and_its_leftovers()
+    {
+        Open().Save(One("a/K", "v"));
+        Shell($"cp kvd kvd.kvd-new-{Guid.NewGuid():N}; touch kvd.kvd-new-notes");
+        Open().DeleteIfRefused(new KvException(KvError.Unauthorized, "retired") { HasOtherKey = true });
+        Open().DeleteIfRefused(new KvException(KvError.NoQuorum, "down"));
+        Open(pin: 0).DeleteIfRefused(s_refusal);
+        Open().Load().ShouldNotBeNull();
+        Open().DeleteIfRefused(s_refusal);
+        Directory.GetFiles(_folder).ShouldBe([$"{Location}.kvd-new-notes"]);
+    }
+
+    private void Shell(string script) => SystemTool.Run("sh", "-ec", $"cd {_folder}; {script}");
+
+    private FallbackFile Open(string prefix = "a/", uint pin = 1, byte secret = 1, string endpoint = "host:1")
+    {
+        var credentials = pin == 0 ? null : new Credentials(new KeyPin(0, pin), new[] { secret });
+        var cluster = new KvClientOptions { Endpoints = [endpoint], Credentials = credentials };
+        return new FallbackFile(Location, cluster, [Encoding.UTF8.GetBytes(prefix)], _warnings.Add);
+    }
+}
