@@ -1,4 +1,6 @@
+using System.Text;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Configuration;
 
@@ -14,17 +16,28 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     private readonly KvClient _client = new(options);
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly FallbackFile? _fallback = source.FallbackPath is { } path
+        ? new(path, options, [Encoding.UTF8.GetBytes(source.Prefix)], source.OnProblem)
+        : null;
+
     private Task? _following;
+    private string? _problem;
+
+    /// <summary>The copy that the settings come from. Null if they come from the cluster.</summary>
+    private FallbackCopy? _copyInUse;
 
     /// <summary>Why the records are not valid settings, or why the application has refused them.</summary>
     private Exception? _refusal;
 
     /// <summary>Why the settings may not be current. Null if they are.</summary>
-    public string? Problem { get; private set; }
+    public string? Problem => (_problem, _copyInUse) is ({ } problem, { } copy)
+        ? $"{problem}; using {copy.Describe(DateTimeOffset.UtcNow)}"
+        : _problem;
 
     /// <summary>Waits for the first attempt to load. Later calls have nothing to do, because the watch keeps the settings current.</summary>
     public override void Load()
     {
+        if (_following is null) _fallback?.Load();
         _following ??= Task.Run(FollowAsync);
         _firstAttempt.Task.GetAwaiter().GetResult();
     }
@@ -38,6 +51,9 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
 
     public override string ToString() => $"kvd {source.Prefix}";
 
+    /// <summary>Consul keeps an empty record for each folder.</summary>
+    private static bool IsFolder(ScanRecord record) => record.Value.IsEmpty && record.Key.Span.EndsWith("/"u8);
+
     private async Task FollowAsync()
     {
         while (!_stopping.IsCancellationRequested)
@@ -48,11 +64,15 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             }
             catch (Exception failure)
             {
+                _fallback?.DeleteIfRefused(failure);
+
                 // A watch survives outages. It ends if it cannot begin, or if its token is refused.
                 // The last failure may come from a dead node, although another one has answered.
                 var isLoaded = !_firstAttempt.Task.IsCompleted && failure is KvException { Retryable: true, Code: var code }
                     && (code != KvError.Unreachable || _client.KnownTopology is not null)
                     && await TryLoadFromAnyReplicaAsync().ConfigureAwait(false);
+                if (!isLoaded && failure is KvException { Retryable: true } or KvException { HasOtherKey: true })
+                    isLoaded = TryStartWithCopy();
                 if (!_stopping.IsCancellationRequested) Report(isLoaded ? null : failure, failure.Message);
             }
 
@@ -70,8 +90,23 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
+            _fallback?.DeleteIfRefused(failure);
             return false;
         }
+    }
+
+    private bool TryStartWithCopy()
+    {
+        if (_firstAttempt.Task.IsCompleted || _fallback?.Copy is not { } copy) return false;
+        if (Apply(copy.Records[0]) is FormatException)
+        {
+            // The application's message may quote a value.
+            _fallback.Reject("its settings are not valid");
+            return false;
+        }
+
+        _copyInUse = copy;
+        return true;
     }
 
     private async Task WatchAsync()
@@ -80,10 +115,16 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         await foreach (var update in _client.WatchAsync(source.Prefix, cancellation: _stopping.Token).ConfigureAwait(false))
         {
             if (isFirst || update.Events.Count > 0) _refusal = Apply(update.Records.Values);
-            if (!_firstAttempt.Task.IsCompleted && update.Records.Count == 0 && !source.IsOptional)
+            if (_refusal is null && !update.IsStale) _fallback?.Save([[.. update.Records.Values]]);
+            var hadCopy = _fallback?.Copy is not null;
+            var usesCopy = _refusal is FormatException && TryStartWithCopy();
+
+            // A copy that has turned out invalid is no reason to refuse an empty prefix.
+            if (hadCopy && _fallback?.Copy is null) _refusal = Apply(update.Records.Values);
+            if (!_firstAttempt.Task.IsCompleted && update.Records.Count == 0 && !usesCopy && !source.IsOptional)
                 source.OnProblem($"no key of kvd begins with '{source.Prefix}', so it provides no settings yet");
             isFirst = false;
-            Report(_refusal, _refusal?.Message ?? update.StaleReason);
+            Report(usesCopy ? null : _refusal, _refusal?.Message ?? update.StaleReason);
         }
     }
 
@@ -92,7 +133,12 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     {
         try
         {
-            Data = Validated(SettingsOf(records));
+            // To replace a configuration, users delete it and then import the new one.
+            var settings = SettingsOf(records);
+            if (settings.Count == 0 && _fallback?.Copy is { } copy && !copy.Records[0].All(IsFolder))
+                return new FormatException("no key is left; if that is intended, delete the fallback file and restart");
+            Data = Validated(settings);
+            _copyInUse = null;
 
             // This runs the application's callbacks, such as the validation of options. Their exceptions must not end the watch.
             OnReload();
@@ -131,8 +177,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         foreach (var record in records)
         {
-            // Consul keeps an empty record for each folder.
-            if (record.Value.IsEmpty && record.Key.Span.EndsWith("/"u8)) continue;
+            if (IsFolder(record)) continue;
             var name = record.KeyText[source.Prefix.Length..].Replace('/', ':');
             if (!settings.TryAdd(name, record.ValueText))
                 throw new FormatException($"'{(KvBytes)record.Key}' and another key name the same setting, since case and / or : do not count: delete one");
@@ -145,8 +190,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     {
         var state = failure is AggregateException ? "have a problem" : "are not current";
         var problem = reason is null ? null : $"the settings in '{source.Prefix}' of kvd {state}: {reason}";
-        var isNew = problem is not null && problem != Problem;
-        Problem = problem;
+        var isNew = problem is not null && problem != _problem;
+        _problem = problem;
         if (failure is not null && !source.IsOptional && _firstAttempt.TrySetException(failure))
         {
             // The caller of Load gets no configuration that it could dispose.
@@ -154,7 +199,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             return;
         }
 
-        if (isNew) source.OnProblem(problem!);
+        if (isNew) source.OnProblem(Problem!);
         _firstAttempt.TrySetResult();
     }
 }

@@ -8,6 +8,8 @@ internal sealed record KvdConfigurationSource(
 {
     public const string ConnectionKey = "ConnectionStrings:kvd";
 
+    public string? FallbackPath { get; init; }
+
     public IConfigurationProvider Build(IConfigurationBuilder builder) =>
         new KvdConfigurationProvider(this, KvdHostingExtensions.OptionsOf(Connection ?? ConnectionIn(builder)));
 

@@ -68,9 +68,7 @@ public static class KvdHostingExtensions
         Action<string>? onProblem = null)
     {
         ArgumentNullException.ThrowIfNull(validate);
-        if (!prefix.EndsWith('/')) throw new ArgumentException("the prefix of settings must end with a slash, as in \"app/\"", nameof(prefix));
-        connection ??= (configuration as IConfiguration)?[KvdConfigurationSource.ConnectionKey];
-        return configuration.Add(new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine, validate));
+        return configuration.Add(SourceOf(configuration, prefix, validate, connection, optional, onProblem));
     }
 
     /// <summary>The same with an asynchronous validation. Without this overload, an async lambda would end the process with its exception.</summary>
@@ -81,6 +79,42 @@ public static class KvdHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(validate);
         return configuration.AddKvd(prefix, (IConfiguration next) => validate(next).GetAwaiter().GetResult(), connection, optional, onProblem);
+    }
+
+    /// <summary>
+    /// Adds the records with a prefix as settings, and saves each valid version in a file. The program starts with that
+    /// copy if no node answers, the settings are refused, or the prefix has become empty. A refused token deletes it.
+    /// </summary>
+    /// <param name="fallback">A file for this prefix alone, in a folder that only this program can write.</param>
+    /// <param name="validate">Gets the new settings, or those of the copy, and throws to refuse them.</param>
+    [OverloadResolutionPriority(-2)]
+    public static IConfigurationBuilder AddKvd(
+        this IConfigurationBuilder configuration, string prefix, FileInfo fallback, Action<IConfiguration>? validate = null,
+        string? connection = null, bool optional = false, Action<string>? onProblem = null)
+    {
+        ArgumentNullException.ThrowIfNull(fallback);
+        var source = SourceOf(configuration, prefix, validate ?? (_ => { }), connection, optional, onProblem);
+        return configuration.Add(source with { FallbackPath = fallback.FullName });
+    }
+
+    /// <summary>The same with an asynchronous validation.</summary>
+    [OverloadResolutionPriority(-2)]
+    public static IConfigurationBuilder AddKvd(
+        this IConfigurationBuilder configuration, string prefix, FileInfo fallback, Func<IConfiguration, Task> validate,
+        string? connection = null, bool optional = false, Action<string>? onProblem = null)
+    {
+        ArgumentNullException.ThrowIfNull(validate);
+        return configuration.AddKvd(
+            prefix, fallback, (IConfiguration next) => validate(next).GetAwaiter().GetResult(), connection, optional, onProblem);
+    }
+
+    private static KvdConfigurationSource SourceOf(
+        IConfigurationBuilder configuration, string prefix, Action<IConfiguration> validate, string? connection,
+        bool optional, Action<string>? onProblem)
+    {
+        if (!prefix.EndsWith('/')) throw new ArgumentException("the prefix of settings must end with a slash, as in \"app/\"", nameof(prefix));
+        connection ??= (configuration as IConfiguration)?[KvdConfigurationSource.ConnectionKey];
+        return new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine, validate);
     }
 
     private static IServiceCollection WithClient(IServiceCollection services)

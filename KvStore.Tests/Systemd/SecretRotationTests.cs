@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
@@ -6,13 +7,21 @@ using static KvStore.Tests.Systemd.SystemdCluster;
 
 namespace KvStore.Tests.Systemd;
 
-/// <summary>The recipe of docs/how-to/store-secrets.md under a real systemd.</summary>
+/// <summary>The recipe of docs/how-to/store-secrets.md, and its fallback file, under a real systemd.</summary>
 [TestFixture]
 [Parallelizable]
 [Slow]
 internal sealed class SecretRotationTests
 {
     private const string Units = "/etc/systemd/system";
+    private const string Fallback = "/var/cache/shop/kvd";
+
+    private const string Shop = """
+        #!/bin/sh
+        [ "$PORT" != bad ] || exit 3
+        echo "$DB_PASSWORD$PORT" >> /var/log/shop
+        exec sleep infinity
+        """;
 
     /// <summary>A plain value, which shows that the search finds what a place contains.</summary>
     private const string Plain = "Zq7PlainValue";
@@ -23,6 +32,7 @@ internal sealed class SecretRotationTests
     [
         "find /var/lib/kvd -type f -exec cat {} + | tr -d '\\0'",
         "kvctl snapshot save /root/backup > /dev/null; cat /root/backup",
+        "cat /var/cache/shop/*",
         "kvctl history show --prefix {shop}/ --json",
         "curl -fsS --cacert /root/ca.pem -H \"Authorization: Bearer $(cat /root/bearer)\" -g "
             + "'https://host1:7402/v1/keys?prefix={shop}/'",
@@ -40,7 +50,7 @@ internal sealed class SecretRotationTests
     private readonly HowTo _page = new("store-secrets.md");
 
     [Test]
-    public void A_service_restarts_with_its_rotated_password_which_is_readable_nowhere_else()
+    public void A_service_gets_a_rotated_password_that_is_readable_nowhere_else_and_falls_back_on_it()
     {
         if (BlockedReason() is { } reason) Assert.Ignore(reason);
         if (!SystemTool.Exists("age")) Assert.Ignore("age is not installed");
@@ -57,6 +67,10 @@ internal sealed class SecretRotationTests
             () => host.Run("cat /var/log/shop") == string.Join('\n', s_passwords),
             what: "the service restarts");
         host.Run("systemctl show --property NRestarts --value shop").ShouldBe("0");
+        Eventually.Holds(
+            () => host.Try($"grep -qF -e \"$(sed -n 3p /root/config/env/DB_PASSWORD)\" {Fallback}").ExitCode == 0,
+            what: "the new password is saved");
+        host.Run($"stat -c %a {Fallback}").ShouldBe("600");
 
         foreach (var place in s_placesOfValues.Concat(s_otherPlaces))
         {
@@ -65,6 +79,56 @@ internal sealed class SecretRotationTests
             s_passwords.Where(content.Contains).ShouldBeEmpty(place);
             content.Contains(Plain).ShouldBe(s_placesOfValues.Contains(place), place);
         }
+
+        SurviveBadValue(host);
+        SurviveOutage(cluster, host);
+        LoseToken(host);
+    }
+
+    private static void SurviveBadValue(SystemdHost host)
+    {
+        foreach (var cause in (string[])["kvctl put {shop}/env/PORT bad", "systemctl restart shop"])
+        {
+            AwaitStart(host, cause, port: "");
+            AwaitStatus(host, "using the fallback copy of .* old.*exited with status 3; changed: PORT");
+        }
+    }
+
+    private static void SurviveOutage(SystemdCluster cluster, SystemdHost host)
+    {
+        foreach (var each in cluster.Hosts) each.Run("systemctl stop kvd");
+        AwaitStart(host, "systemctl restart shop", port: "");
+        AwaitStatus(host, "using the fallback copy of .* old.*the cluster is unavailable; waiting for the cluster");
+
+        // The cluster still has the bad value.
+        foreach (var each in cluster.Hosts) each.Run("systemctl start --no-block kvd");
+        cluster.AwaitWritable();
+        Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "2", what: "the service falls back again");
+        AwaitStart(host, "kvctl put {shop}/env/PORT 8081", port: "8081");
+        AwaitStatus(host, "running '/usr/bin/shop'");
+    }
+
+    private static void LoseToken(SystemdHost host)
+    {
+        host.Run($"test -s {Fallback}; kvctl token revoke shop");
+        Eventually.Holds(() => host.Run("systemctl show -P ExecMainStatus shop") == "7", what: "kvctl ends with 7");
+        host.Run("ls -A /var/cache/shop/").ShouldBe("");
+        s_passwords.Where(host.Run("journalctl --no-pager").Contains).ShouldBeEmpty();
+    }
+
+    private static void AwaitStart(SystemdHost host, string cause, string port)
+    {
+        host.Run($": > /var/log/shop; {cause}");
+        Eventually.Holds(() => host.Run("cat /var/log/shop"), log => log == s_passwords[1] + port);
+        host.Run("systemctl show -P NRestarts shop").ShouldBe("0");
+    }
+
+    private static void AwaitStatus(SystemdHost host, string pattern)
+    {
+        var status = Eventually.Holds(
+            () => host.Run("systemctl status --full shop | grep Status:"),
+            line => Regex.IsMatch(line, $"Status: \"{pattern}"));
+        TestContext.Progress.WriteLine($"systemd: {status.Trim()}");
     }
 
     private void Install(SystemdHost host)
@@ -82,7 +146,7 @@ internal sealed class SecretRotationTests
         host.Install($"{Units}/shop.service", new HowTo("configure-a-service.md")["shop.service"]);
         host.Install($"{Units}/shop.service.d/age.conf", _page["shop.service.d/age.conf"]);
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
-        host.Install("/usr/bin/shop", "#!/bin/sh\necho \"$DB_PASSWORD\" >> /var/log/shop\nexec sleep infinity", "755");
+        host.Install("/usr/bin/shop", Shop, "755");
         host.Install("/var/log/shop", "", "666");
     }
 

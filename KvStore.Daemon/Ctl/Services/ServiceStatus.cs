@@ -11,11 +11,15 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
 {
     private const int LongestText = 200;
 
+    /// <summary>systemd drops a message of more than 4 KiB, and a character has up to three bytes.</summary>
+    private const int LongestStatus = 1_300;
+
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(500);
 
     private readonly NotifySocket? _systemd = NotifySocket.Open(context.Streams.Environment(NotifySocket.Variable));
     private readonly Lock _gate = new();
     private string _shown = "";
+    private string? _pinned;
 
     /// <summary>Whether a status was printed. The end of that problem is then printed, too.</summary>
     public bool HasSaid { get; private set; }
@@ -55,7 +59,24 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
     /// <summary>Also prints the status, unless it is the same as before.</summary>
     public void Say(string status) => Set(status, isLogged: true);
 
+    /// <summary>Shows a note before this status and all later ones. Null removes it.</summary>
+    public void Pin(string? note)
+    {
+        lock (_gate)
+        {
+            if (note == _pinned) return;
+            _pinned = note;
+            Notify();
+        }
+    }
+
     public void Dispose() => _systemd?.Dispose();
+
+    private void Notify()
+    {
+        var line = _pinned is null || _shown is "" ? _pinned + _shown : $"{_pinned}; {_shown}";
+        _ = _systemd?.Send($"STATUS={line[..Math.Min(line.Length, LongestStatus)].ReplaceLineEndings(" ")}");
+    }
 
     private void Set(string status, bool isLogged)
     {
@@ -64,7 +85,7 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
             if (status == _shown) return;
             _shown = status;
             HasSaid |= isLogged;
-            _ = _systemd?.Send($"STATUS={status.ReplaceLineEndings(" ")}");
+            Notify();
             if (isLogged) context.Say($"kvctl: {status}");
         }
     }

@@ -60,6 +60,8 @@ _kvctl() {
         --wait) return ;;
         --settle) return ;;
         --stop-timeout) return ;;
+        --fallback) return ;;
+        --trial) return ;;
         --from) return ;;
         --max-memory) return ;;
         --every) return ;;
@@ -120,7 +122,7 @@ _kvctl() {
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

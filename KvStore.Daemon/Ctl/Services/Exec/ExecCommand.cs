@@ -5,14 +5,16 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>`exec --env PREFIX -- CMD`: runs a command with records as its environment variables.</summary>
 internal sealed class ExecCommand : CtlCommand
 {
+    private static readonly TimeSpan s_usualTrial = TimeSpan.FromSeconds(10);
+
     private readonly Option<string[]> _prefixes = Parameters.Repeated(
         "--env", "PREFIX", "required: each key with this prefix becomes a variable, and a later prefix wins",
         takesDashes: true);
@@ -23,9 +25,13 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<bool> _restart = Parameters.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
     private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "at a restart, the time from SIGTERM to SIGKILL (default 30s)");
+    private readonly Option<string?> _fallback = Parameters.Text(
+        "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
+    private readonly Option<TimeSpan?> _trial = Parameters.Duration(
+        "--trial", "with --fallback, how long CMD must run before its values count as good (default 10s)");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
-        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout);
+        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial);
 
     public override string ChildUsage => ChildCommand.Usage;
 
@@ -43,9 +49,9 @@ internal sealed class ExecCommand : CtlCommand
         var (allowed, restarts) = (parse.GetValue(_allowed) ?? [], parse.GetValue(_restart));
         if (allowed.FirstOrDefault(name => !EnvironmentSyntax.IsName(name)) is { } wrong)
             throw new UsageException($"--allow: '{wrong}' is not the name of one variable");
-        var (settle, stopTimeout) = (parse.GetValue(_settle), parse.GetValue(_stopTimeout));
-        if (!restarts && (settle ?? stopTimeout) is not null)
-            throw new UsageException($"{(settle is null ? _stopTimeout : _settle).Name} works only with {_restart.Name}");
+        foreach (var option in (Option<TimeSpan?>[])[_settle, _stopTimeout, _trial])
+            if (!restarts && parse.GetValue(option) is not null)
+                throw new UsageException($"{option.Name} works only with {_restart.Name}");
 
         if (prefixes.Contains("")) context.Say("kvctl: --env is empty, so it covers all keys");
         var environment =
@@ -54,50 +60,76 @@ internal sealed class ExecCommand : CtlCommand
                 Identity = AgeIdentity.Of(parse.GetValue(_identity)),
                 Warn = doubt => context.Say($"kvctl: {doubt}"),
             };
+        var file = FallbackOf(parse, environment, context);
         using var status = new ServiceStatus(context);
-        var records = await status.RetryOutagesAsync(() => FetchAsync(environment, context), parse.GetValue(_wait));
-        var variables = await environment.OfAsync(records, context.Interrupted);
-        foreach (var prefix in prefixes.Where((_, place) => records[place] is []))
+        var supply = new ValueSupply(environment, file, status, context);
+        await supply.LoadAsync();
+        await OfferFirstValuesAsync(parse, environment, supply, status, context);
+        foreach (var prefix in prefixes.Where((_, place) => supply.Choice.Wanted!.Records[place] is []))
             context.Say($"kvctl: no key begins with '{prefix}', so '{command.Name}' gets no variables from there");
         if (restarts)
         {
-            await using var watches = new FollowerGroup(
-                [.. environment.Prefixes.Select(prefix => new RecordFollower(prefix, new(), settle, status, context))],
-                context.Interrupted);
-            var restarter = new Restarter(command, environment, records, variables, watches, context);
-            return await restarter.RunAsync(stopTimeout ?? ChildOptions.UsualStopTimeout);
+            var followers = environment.Prefixes.Select(prefix =>
+                new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, hasFallback: file is not null));
+            await using var watches = new FollowerGroup([.. followers], context.Interrupted);
+            var restarter = new Restarter(command, supply, parse.GetValue(_trial) ?? s_usualTrial, watches, context);
+            return await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
         }
+
+        // kvctl will not be there to see the end of a trial.
+        var values = supply.Choice.Start();
+        supply.Choice.OnTrialPassed();
+        supply.Publish();
 
         // Otherwise `systemctl status` would say for good that the service is waiting.
         status.Show("");
-        throw ChildProcess.Become(command, variables, context);
+        throw ChildProcess.Become(command, values.Variables, context);
     }
 
-    private static async Task<ScanRecord[][]> FetchAsync(CommandEnvironment environment, CtlContext context)
+    private FallbackFile? FallbackOf(ParseResult parse, CommandEnvironment environment, CtlContext context)
     {
-        await using var client = await context.ConnectAsync();
-        var records = new List<ScanRecord[]>();
-        foreach (var prefix in environment.Prefixes) records.Add(await ScanAsync(client, prefix, environment, context));
-        return [.. records];
-    }
-
-    private static async Task<ScanRecord[]> ScanAsync(
-        KvClient client, byte[] prefix, CommandEnvironment environment, CtlContext context)
-    {
-        var request = new ScanRequest { Consistency = context.Settings.Read, Prefix = prefix, LimitRecords = Limits.ScanRecords };
-        var (records, bytes, achieved) = (new List<ScanRecord>(), 0L, request.Consistency);
-        await foreach (var page in client.ScanAsync(request, context.Interrupted))
+        var path = parse.GetValue(_fallback);
+        if (path is null && parse.GetValue(_trial) is not null)
+            throw new UsageException("--trial works only with --fallback");
+        if (path is null) return null;
+        if (Path.GetFileName(path) is "") throw new UsageException("--fallback needs the path of a file");
+        if (context.Settings.Read == ReadConsistency.Quorum)
         {
-            if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
-            var selected = environment.Select(prefix, page.Records);
-            records.AddRange(selected);
-            bytes += selected.Sum(record => (long)record.Key.Length - prefix.Length + record.Value.Length);
-
-            // These records are too many already, and will be refused. A wrong prefix may cover the whole store.
-            if (bytes > CommandEnvironment.MaxBytes) break;
+            throw new UsageException("--fallback may start CMD with old values: "
+                + $"remove it, or remove --consistency strong ({GlobalOptions.ConsistencyVariable})");
         }
 
-        if (ReadModeOptions.Warning(request.Consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
-        return [.. records];
+        return new FallbackFile(path, context.ClientOptions, environment.Prefixes, text => context.Say($"kvctl: {text}"));
+    }
+
+    /// <exception cref="KvException">The command has no values to start with, or the token is refused.</exception>
+    private async Task OfferFirstValuesAsync(
+        ParseResult parse, CommandEnvironment environment, ValueSupply supply, ServiceStatus status, CtlContext context)
+    {
+        var hasCopy = supply.Choice.Saved is not null;
+        var wait = parse.GetValue(_wait);
+        FirstRead? read = null;
+        try
+        {
+            read = await status.RetryOutagesAsync(
+                () => hasCopy ? FirstRead.FetchBrieflyAsync(environment, context) : FirstRead.FetchAsync(environment, context),
+                hasCopy && wait == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : wait);
+            await supply.OfferAsync(read.Records, read.IsStale, context.Interrupted);
+        }
+        catch (KvException refusal) when (hasCopy && read is not null)
+        {
+            supply.Choice.OnNoValues(ServiceStatus.Text(refusal));
+        }
+        catch (KvException outage) when (hasCopy && (ServiceStatus.IsOutage(outage) || outage.HasOtherKey))
+        {
+            // A watch shows the cause itself, and keeps it current.
+            var cause = parse.GetValue(_restart) ? "" : $": {ServiceStatus.Text(outage)}";
+            supply.Choice.OnNoValues($"the cluster is unavailable{cause}");
+        }
+        catch (KvException failure)
+        {
+            supply.Fallback?.DeleteIfRefused(failure);
+            throw;
+        }
     }
 }

@@ -25,6 +25,9 @@ internal sealed class FollowerGroup : IAsyncDisposable
     /// <summary>Is cancelled when a watch has ended with an error. The command must then stop.</summary>
     public CancellationToken Failed => _failed.Token;
 
+    /// <summary>The error with which a watch has ended, or null.</summary>
+    public Exception? Failure => Volatile.Read(ref _failure)?.SourceException;
+
     /// <summary>Waits for the first copy of all, then for each settled change, or until it is cancelled.</summary>
     /// <returns>False if it was cancelled, a watch has ended, or kvctl was interrupted.</returns>
     public async Task<bool> AwaitChangeAsync(CancellationToken cancellation)

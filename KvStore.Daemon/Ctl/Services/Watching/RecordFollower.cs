@@ -24,6 +24,7 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     private readonly Lock _gate = new();
     private readonly TimeSpan _settle;
+    private readonly bool _hasFallback;
     private readonly ServiceStatus _status;
     private readonly CtlContext _context;
     private readonly CancellationTokenSource _stop;
@@ -36,8 +37,14 @@ internal sealed class RecordFollower : IAsyncDisposable
     private string _progress = "";
 
     /// <param name="settle">How long the records must stay unchanged: the value of <see cref="SettleOption"/>.</param>
-    public RecordFollower(byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, CtlContext context)
+    /// <param name="hasFallback">
+    /// If so, a retired cluster key is an outage. The end of an outage counts as a change, so that the caller can save.
+    /// </param>
+    public RecordFollower(
+        byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, CtlContext context,
+        bool hasFallback = false)
     {
+        _hasFallback = hasFallback;
         (_settle, _status, _context) = (settle ?? TimeSpan.FromMilliseconds(UsualSettleMs), status, context);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
         _following = FollowAsync(prefix, options, _stop.Token);
@@ -45,6 +52,8 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     /// <summary>The latest copy. There is one once <see cref="AwaitChangeAsync"/> has returned true.</summary>
     public IReadOnlyDictionary<ReadOnlyMemory<byte>, ScanRecord> Records => _latest!.Records;
+
+    public bool IsStale => _latest is not { IsStale: false };
 
     /// <param name="action">What follows a change.</param>
     public static Option<TimeSpan?> SettleOption(string action) => Parameters.Word<TimeSpan?>(
@@ -117,6 +126,13 @@ internal sealed class RecordFollower : IAsyncDisposable
                     await using var client = await _context.Until(stop).ConnectToAllAsync();
                     await foreach (var update in client.WatchAsync(prefix, options, stop)) Take(update);
                 }
+                catch (KvException failure) when (_hasFallback && (failure.HasOtherKey || ServiceStatus.IsOutage(failure)))
+                {
+                    var reason = ServiceStatus.Text(failure);
+                    if (_latest is { } last) Take(new WatchUpdate { Events = [], Records = last.Records, StaleReason = reason });
+                    else _status.Say($"waiting for the cluster: {reason}");
+                    await Task.Delay(s_connectPause, stop);
+                }
                 catch (KvException failure) when (_latest is null && ServiceStatus.IsOutage(failure))
                 {
                     _status.Say($"waiting for the cluster: {failure.Message}");
@@ -140,6 +156,7 @@ internal sealed class RecordFollower : IAsyncDisposable
             ShowProgress(null);
         }
 
-        if (before is null || update.Events.Any(change => !HaveEqualValues(change.Previous, change.Record))) _changes.Writer.TryWrite(true);
+        var isNew = before is null || (_hasFallback && before.IsStale && !update.IsStale);
+        if (isNew || update.Events.Any(change => !HaveEqualValues(change.Previous, change.Record))) _changes.Writer.TryWrite(true);
     }
 }

@@ -1,0 +1,212 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using System.Text.RegularExpressions;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
+using KvStore.Protocol.Hosting;
+using KvStore.Protocol.Messages;
+using KvStore.Tests.Protocol.Fallback;
+using Microsoft.Extensions.Configuration;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Services;
+
+/// <summary>`kvctl exec` and the configuration provider, which read each other's fallback files.</summary>
+[Parallelizable]
+internal sealed class FallbackTests
+{
+    private const string Service = "echo start $A; [ $A != bad ] || exit 3; read status; exit $status";
+
+    private KvdCluster _cluster = null!;
+    private string _token = "";
+    private string _path = "";
+
+    private static string Prefix => SharedCluster.Prefix;
+
+    private static string Name => $"fallback-{TestContext.CurrentContext.Test.ID}";
+
+    private FallbackFile Store => new(_path, KvClientOptions.Parse(_token), [Encoding.UTF8.GetBytes(Prefix)], _ => { });
+
+    private string? Saved => Store.Load()?.Records[0].Single().ValueText;
+
+    [SetUp]
+    public void UseSharedCluster() => Use(SharedCluster.Secured);
+
+    [Test]
+    public void A_crash_brings_back_the_saved_values_and_their_own_crash_ends_kvctl()
+    {
+        Exec().Out.ShouldBe("1\n");
+        using var service = Start(trial: "1h").Prints("start 1\n");
+        Put("A", "bad");
+        service.Prints("start bad\nstart 1\n").Prints("exited with status 3; changed: A\n");
+        Put("A", "2");
+        service.Prints("start 2\n").Prints("the cluster's values again").Type("4\n");
+        service.Prints("start 2\nstart 1\n").Type("5\n");
+        (service.End().ExitCode, Saved).ShouldBe((5, "1"));
+    }
+
+    [TestCase("put", "LD_PRELOAD", "--allow LD_PRELOAD")]
+    [TestCase("delete", "A", "no key is left")]
+    public void Exec_starts_with_the_copy_and_follows_the_repair(string verb, string key, string reason)
+    {
+        Configure().Dispose();
+        _cluster.Done(verb == "put" ? [verb, Prefix + key, "x"] : [verb, Prefix + key]);
+        var once = Exec();
+        once.Out.ShouldBe("1\n");
+        once.Error.ShouldMatch($"using the fallback copy of .*{reason}");
+        using var service = Start().Prints("start 1\n");
+        Put("A", "2");
+        if (verb == "put") _cluster.Done("delete", Prefix + key);
+        service.Prints("start 2\n").Out.ShouldBe("start 1\nstart 2\n");
+        Eventually.Holds(() => Saved == "2");
+    }
+
+    [TestCase("bad", "validation has failed")]
+    [TestCase(null, "no key is left")]
+    public void The_provider_starts_with_the_copy_and_follows_the_repair(string? value, string reason)
+    {
+        Exec();
+        _cluster.Done(value is null ? ["delete", $"{Prefix}A"] : ["put", $"{Prefix}A", value]);
+        using var settings = Configure();
+        (settings["A"], Saved).ShouldBe(("1", "1"));
+        ProblemOf(settings).ShouldMatch($"{reason}.*using the fallback copy of .* old");
+        Put("A", "2");
+        Eventually.Holds(() => settings["A"] == "2" && Saved == "2" && ProblemOf(settings) == "");
+    }
+
+    [Test]
+    public void A_copy_is_checked_again()
+    {
+        _cluster.Done("delete", $"{Prefix}A");
+        Store.Save(FallbackFileTests.One($"{Prefix}A", "bad"));
+        using (var settings = Configure()) settings["A"].ShouldBeNull();
+        Store.Save(FallbackFileTests.One($"{Prefix}LD_PRELOAD", "hunter2"));
+        var run = Exec();
+        run.Error.ShouldMatch("ignoring the fallback file .*LD_PRELOAD");
+        (run.Out + run.Error).ShouldNotContain("hunter2");
+    }
+
+    [Test]
+    public void An_unwritable_file_is_only_a_warning()
+    {
+        _path += "/missing/kvd";
+        var run = Exec();
+        run.Out.ShouldBe("1\n");
+        run.Error.ShouldMatch("cannot write the fallback file .*CacheDirectory=");
+        using var settings = Configure();
+        settings["A"].ShouldBe("1");
+    }
+
+    [Test]
+    public void A_token_without_the_right_deletes_the_copy_at_the_start()
+    {
+        _token = _cluster.OutputOf("token", "create", $"{Name}-narrow", "--role", "read", "--prefix", "other/");
+        Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
+        (Exec().ExitCode, File.Exists(_path)).ShouldBe((7, false));
+        Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
+        Should.Throw<KvException>(() => Configure()).Code.ShouldBe(KvError.Unauthorized);
+        File.Exists(_path).ShouldBeFalse();
+    }
+
+    [Test]
+    public void A_revoked_token_deletes_the_copy_of_a_running_provider()
+    {
+        using var settings = Configure();
+        Saved.ShouldBe("1");
+        _cluster.Done("token", "revoke", Name);
+        Eventually.Holds(() => !File.Exists(_path));
+        settings["A"].ShouldBe("1");
+    }
+
+    [Test]
+    [Slow]
+    public void Nodes_that_hang_do_not_prevent_the_start()
+    {
+        Exec();
+        var nodes = Enumerable.Range(0, 8).Select(_ => new TcpListener(IPAddress.Loopback, 0)).ToList();
+        try
+        {
+            nodes.ForEach(node => node.Start());
+            _token = Regex.Replace(_token, "@[^/]*/", $"@{string.Join(',', nodes.Select(node => node.LocalEndpoint))}/");
+            var run = Exec(timeout: "300ms");
+            run.Out.ShouldBe("1\n");
+            run.Error.ShouldContain("the cluster is unavailable: no answer within 900 ms");
+            using var settings = Configure();
+            settings["A"].ShouldBe("1");
+        }
+        finally
+        {
+            nodes.ForEach(node => node.Dispose());
+        }
+    }
+
+    [Test]
+    [Slow]
+    public void A_retired_key_is_an_outage()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Secured);
+        Use(cluster);
+        using var service = Start().Prints("start 1\n");
+        Put("A", "2");
+        Eventually.Holds(() => Saved == "2");
+        using var running = Configure();
+        cluster.Done("cluster", "rotate-key");
+        cluster.Done("cluster", "rotate-key", "--finish", "--force");
+
+        // This is the answer to a new connection, after the first watch has ended.
+        service.Prints("if the cluster has changed its key").IsRunning.ShouldBeTrue();
+        Eventually.Holds(() => ProblemOf(running), problem => problem.Contains("the key", StringComparison.Ordinal));
+        var run = Exec();
+        run.Error.ShouldContain("new connection string");
+        using var started = Configure();
+        (run.Out, started["A"], Saved).ShouldBe(("2\n", "2", "2"));
+    }
+
+    [Test]
+    [Slow]
+    public void Values_that_are_read_without_a_majority_are_saved_only_when_it_returns()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { IsSecured = true });
+        Use(cluster);
+        Eventually.Holds(() => cluster.Operate("get", $"{Prefix}A", "--nearest").Out == "1\n");
+        cluster["n2"].Kill();
+        cluster["n3"].Kill();
+        Eventually.Holds(() => Exec(), run => run.Out == "1\n" && run.Error.Length > 0);
+        Store.Save(FallbackFileTests.One($"{Prefix}A", "0"));
+        using var service = Start().Prints("start 1\n");
+        using (var settings = Configure()) (Exec().Out, settings["A"], Saved).ShouldBe(("1\n", "1", "0"));
+        cluster["n2"].Start();
+        Eventually.Holds(() => Saved == "1");
+        service.Out.ShouldBe("start 1\n");
+    }
+
+    private static string ProblemOf(ConfigurationRoot settings) =>
+        ((KvdConfigurationProvider)settings.Providers.Single()).Problem ?? "";
+
+    private void Use(KvdCluster cluster)
+    {
+        (_cluster, _path) = (cluster, cluster.PathOf(Name));
+        _token = cluster.OutputOf("token", "create", Name, "--role", "read", "--prefix", Prefix);
+        Put("A", "1");
+    }
+
+    private void Put(string name, string value) => _cluster.Done("put", Prefix + name, value, "--timeout", "30s");
+
+    private ProcessResult Exec(string timeout = "30s") => Kvctl.Run(
+        _token, "--timeout", timeout, "exec", "--env", Prefix, "--fallback", _path, "--", "printenv", "A", "LD_PRELOAD");
+
+    private BackgroundProcess Start(string trial = "10ms") => BackgroundProcess.Kvctl(
+        _token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", trial,
+        "--", "sh", "-c", Service);
+
+    private ConfigurationRoot Configure() => (ConfigurationRoot)new ConfigurationBuilder()
+        .AddKvd(Prefix, fallback: new FileInfo(_path), async next =>
+        {
+            await Task.Yield();
+            _ = int.Parse(next["A"] ?? "0", CultureInfo.InvariantCulture);
+        }, _token, onProblem: _ => { })
+        .Build();
+}
