@@ -15,6 +15,7 @@ internal sealed class SecretRotationTests
 {
     private const string Units = "/etc/systemd/system";
     private const string Fallback = "/var/cache/shop/kvd";
+    private const string Variables = "{shop}/env/";
 
     private const string Shop = """
         #!/bin/sh
@@ -97,6 +98,11 @@ internal sealed class SecretRotationTests
     private static void SurviveOutage(SystemdCluster cluster, SystemdHost host)
     {
         foreach (var each in cluster.Hosts) each.Run("systemctl stop kvd");
+        var withoutDns = host.Try($"""
+            sed -E 's|@[^/]*/|@host9/|' /etc/kvd/tokens/shop > /root/token
+            kvctl --token-file /root/token exec --env '{Variables}' --fallback {Fallback} -- printenv PLAIN
+            """);
+        withoutDns.Out.ShouldBe($"{Plain}\n", withoutDns.Error);
         AwaitStart(host, "systemctl restart shop", port: "");
         AwaitStatus(host, "using the fallback copy of .* old.*the cluster is unavailable; waiting for the cluster");
 

@@ -195,7 +195,7 @@ internal sealed class FallbackTests
 
     private void Put(string name, string value) => _cluster.Done("put", Prefix + name, value, "--timeout", "30s");
 
-    private ProcessResult Exec(string timeout = "30s") => Kvctl.Run(
+    private ProcessResult Exec(string timeout = "5s") => Kvctl.Run(
         _token, "--timeout", timeout, "exec", "--env", Prefix, "--fallback", _path, "--", "printenv", "A", "LD_PRELOAD");
 
     private BackgroundProcess Start(string trial = "10ms") => BackgroundProcess.Kvctl(
