@@ -76,8 +76,11 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
     private void WriteSuccess(Route route, Success success) => Object($"{success.Status}", () =>
     {
         WriteContent(success.Meaning, [.. success.Contents.SelectMany(content => FormsOf(route, content))]);
-        if (success.Headers.Length == 0) return;
-        Object("headers", () => Array.ForEach(success.Headers, header => Object(header.Name, () =>
+        var headers = success.Headers;
+        if (route.Parameters.Contains(Parameters.IdempotencyKey))
+            headers = [.. headers, ("Kvd-Time", "with an Idempotency-Key: the cluster time, in Unix milliseconds")];
+        if (headers.Length == 0) return;
+        Object("headers", () => Array.ForEach(headers, header => Object(header.Name, () =>
         {
             json.WriteString("description", header.Meaning);
             Texts("schema", ("type", "string"));
