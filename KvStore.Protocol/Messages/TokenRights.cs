@@ -50,7 +50,8 @@ internal static class TokenRights
         }
 
         return token.Role == AccessRole.Write && token.ReadPrefixes.Any(prefix => AnyHas(token.Prefixes, prefix.Span))
-            ? "a --read-prefix lies within a --prefix, so the token could still write there: give a narrower --prefix"
+            ? "a --read-prefix lies within a --prefix, so the token could still write there: "
+                + "give a narrower --prefix, or drop the read prefixes ('token update --no-read-prefix')"
             : null;
     }
 

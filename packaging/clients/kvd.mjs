@@ -1264,6 +1264,7 @@ function checkDefined(fields, ...optional) {
  * @param {string[]} urls
  */
 function checkUrls(urls) {
+  if (urls instanceof Uint8Array) throw new TypeError('the connection string must be text: read its file with "utf8"');
   const isList = Array.isArray(urls) && urls.length > 0;
   if (isList && urls.some(url => /^kvd:/.test(url))) {
     throw new TypeError("a connection string has all hosts and the token: pass it alone, not in a list");

@@ -2066,6 +2066,8 @@ def _operation(operation: object) -> dict[str, object]:
 
 def _parse_urls(urls: Sequence[str]) -> list[urllib.parse.SplitResult]:
     """No message repeats a URL, which may contain a secret."""
+    if isinstance(urls, (bytes, os.PathLike)):
+        raise TypeError("pass the connection string as a str, or name its file in KVCTL_TOKEN_FILE")
     parsed = []
     with contextlib.suppress(ValueError):
         parsed = [urllib.parse.urlsplit(str(url)) for url in urls]
