@@ -313,6 +313,9 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>Whether this node and its live peers form a majority of the members.</summary>
     public bool ReachesMajority => Topology.Members is var members && members.Count(member => IsAlive(member.Id)) * 2 > members.Length;
 
+    /// <inheritdoc cref="TopologyGossip.IsConfirmed"/>
+    internal bool IsTopologyConfirmed => _topologyGossip.IsConfirmed();
+
     /// <summary>How far each peer is behind the partitions that this node leads, according to the shards.</summary>
     public IEnumerable<(NodeId Peer, ReplicationLag Lag)> ReplicationLag() => _heartbeats.Peers.Select(peer => (peer.Id, _replicaMap.LagOf(peer.Id)));
 

@@ -60,10 +60,11 @@ internal sealed class ApiAccess(IListenerHost host, ILogger log)
         return connection.TryAdmit(login, field) ? principal : throw ApiErrors.NoSlot();
     }
 
-    private static KvException Refusal(LoginFailure failure) => failure switch
+    public static KvException Refusal(LoginFailure failure) => failure switch
     {
         LoginFailure.NoToken => new(KvError.Unauthorized, "this cluster needs a token") { Advice = SendToken },
         LoginFailure.NoTokensYet => new(KvError.Unavailable, Login.NoTokensYet) { Retryable = true },
+        LoginFailure.StaleTokens => new(KvError.Unavailable, Login.StaleTokens) { Retryable = true },
         LoginFailure.InvalidToken => new(KvError.Unauthorized, "the token is malformed, unknown, revoked or expired") { Advice = SendToken },
         _ => new(KvError.Unauthorized, "the token was sent without TLS")
         {

@@ -81,7 +81,7 @@ internal sealed class DataPortApi(IListenerHost host, ConnectionLimits limits, I
         if (host.Cluster is null) return new(KvError.Unavailable, "this node has no cluster yet") { Retryable = true };
         if (Login.Authenticate(host, connection.Origin, secret, key, log, out var failure) is { Token: not null } login)
             return connection.TryAdmit(login, credentials: null) ? null : ApiErrors.NoSlot();
-        if (failure == LoginFailure.NoTokensYet) return new(KvError.Unavailable, Login.NoTokensYet) { Retryable = true };
+        if (failure is LoginFailure.NoTokensYet or LoginFailure.StaleTokens) return ApiAccess.Refusal(failure);
         return new(KvError.Unauthorized, "the token is unknown, revoked or expired")
         {
             Advice = "get a new connection string on a node, with 'sudo kvctl token create' or 'sudo kvctl token rotate'",

@@ -240,6 +240,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         if (Authorization.FaultOf(principal, request.Type, request.Body) is { } fault)
         {
             if (fault.Code == KvError.Unauthorized) NoteRefusal(principal?.Origin ?? "an unknown caller", fault.Message);
+            if (fault.Code == KvError.Unauthorized && principal is { Token: not null } && MayBeAllowed(principal, request))
+                fault = new RequestFault(KvError.Unavailable, Login.StaleTokens);
             request.Context.Reply(ErrorReply.Refusal(fault.Code, fault.Message, request.Type.HasEffect()));
             return;
         }
@@ -251,6 +253,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         else if (Node is { } node) request.SubmitTo(node.Coordinator);
         else Refuse(request);
     }
+
+    public bool MayHaveStaleTokens => Node is not { IsTopologyConfirmed: true };
 
     public bool AwaitsTokens => Cluster?.Topology is { } topology
         && (topology.Restore.IsRunning || (_config.Cluster is not null && topology is { Version: Topology.FirstVersion, Tokens.Length: 0 }));
@@ -422,5 +426,14 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var (code, message) = WhyNot;
         var refusal = ErrorReply.Refusal(code, message, request.Type.HasEffect());
         request.Context.Reply(code == KvError.NotInitialized ? refusal with { Advice = _membershipHandler.Advice } : refusal);
+    }
+
+    /// <summary>Whether an update that this node or the connection has missed may allow a denied request.</summary>
+    private bool MayBeAllowed(Principal principal, in RequestFrame request)
+    {
+        if (RequestTypes.Find(request.Type)?.Role is null) return false;
+        if (MayHaveStaleTokens) return true;
+        return Cluster?.Topology.Tokens?.FirstOrDefault(token => token.Name == principal.Token!.Name) is { } stored
+            && Authorization.FaultOf(new Principal(Identity.Token, principal.Origin, stored), request.Type, request.Body) is null;
     }
 }

@@ -24,6 +24,9 @@ internal interface IListenerHost
     /// <summary>Whether the cluster was bootstrapped from a secret file, and has not changed since. Clients may have tokens that it is about to get.</summary>
     bool AwaitsTokens { get; }
 
+    /// <summary>Whether this node may have missed a change of the tokens. Its refusal of one is not final then.</summary>
+    bool MayHaveStaleTokens { get; }
+
     /// <summary>0 while the store is closed.</summary>
     ulong TopologyVersion { get; }
 

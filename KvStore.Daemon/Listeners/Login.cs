@@ -19,6 +19,9 @@ internal enum LoginFailure
     /// <summary>The cluster is new, and a restore or `token create` may still bring the token. The caller should try again.</summary>
     NoTokensYet,
 
+    /// <summary>This node does not accept the token, but may have missed its creation. The caller should ask another one.</summary>
+    StaleTokens,
+
     /// <summary>The secret is valid, but came without encryption.</summary>
     PlainText,
 }
@@ -30,6 +33,9 @@ internal enum LoginFailure
 internal sealed class Login
 {
     public const string NoTokensYet = "this cluster is new, and has no tokens yet: an operator must restore its snapshot, or create the token";
+
+    public const string StaleTokens =
+        "this node refuses the token, but may have missed a change of it, because it has no quorum or is catching up";
 
     /// <summary>The hash of a caller that has sent no secret.</summary>
     public static readonly byte[] NoSecret = AccessToken.HashOf([]);
@@ -91,6 +97,8 @@ internal sealed class Login
         IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure, bool isPrivate = false)
     {
         failure = secret.IsEmpty ? LoginFailure.NoToken : MissingToken(host);
+        if (failure == LoginFailure.InvalidToken && secret.Length == AccessToken.SecretBytes && host.MayHaveStaleTokens)
+            failure = LoginFailure.StaleTokens;
         if (PrincipalOf(host.Cluster, secret.Span, AccessToken.HashOf(secret.Span), host.TimeMs, origin) is not { } principal)
         {
             host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");

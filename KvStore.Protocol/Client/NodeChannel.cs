@@ -206,6 +206,11 @@ internal sealed class NodeChannel : IDisposable
         {
             return await NodeConnection.OpenAsync(Address, _options, credentials, _timer, _closing.Token).ConfigureAwait(false);
         }
+        catch (KvException refusal) when (refusal is { Code: KvError.Unauthorized, Retryable: true, HasOtherKey: false })
+        {
+            // The node may have missed the token's creation.
+            throw new KvException(KvError.Unavailable, refusal.Message) { Retryable = true };
+        }
         catch (KvException refusal) when (refusal.HasOtherKey || refusal.Code == KvError.Unauthorized)
         {
             await _pass.RenewAsync(_closing.Token).ConfigureAwait(false);

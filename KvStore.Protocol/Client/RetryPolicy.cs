@@ -49,7 +49,7 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
         // A node that is overloaded or stopping refuses the handshake already. One that has been down does not know new tokens yet.
         if (reply.Error is not { } error)
             return reply.Failure is KvError.Unreachable or KvError.ConnectionLost or KvError.Overloaded or KvError.ShuttingDown
-                || (reply.Failure == KvError.Unauthorized && _opinions++ < SecondOpinions);
+                || (reply.Failure is KvError.Unauthorized or KvError.Unavailable && _opinions++ < SecondOpinions);
         if (error.Code is KvError.NotLeader or KvError.ShuttingDown or KvError.Starting or KvError.Overloaded) return true;
         return error.Code is KvError.Unavailable or KvError.NoQuorum && (error.Retryable || error.Outcome == Outcome.Unknown) && _opinions++ < SecondOpinions;
     }

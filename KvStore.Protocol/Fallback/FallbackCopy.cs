@@ -86,6 +86,9 @@ internal sealed record FallbackCopy(UInt128 Origin, DateTimeOffset SavedAt, Scan
         return bytes.WrittenCount > MaxBytes ? null : bytes.WrittenSpan.ToArray();
     }
 
+    /// <summary>Whether the records of a replica show that it was current after the save. If not, they may be older than the copy.</summary>
+    public bool IsOlderThan(IEnumerable<ScanRecord> records) => records.Any(record => record.Revision.WallMs > SavedAt.ToUnixTimeMilliseconds());
+
     /// <summary>Names the copy and its age, for a status. A host that has just booted may have an early clock.</summary>
     public string Describe(DateTimeOffset now) =>
         $"the fallback copy of {SavedAt:u} ({(now > SavedAt ? $"{SpokenDuration.Of(now - SavedAt)} old" : "age unknown")})";

@@ -86,7 +86,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         try
         {
             var records = await _client.ScanRecordsAsync(source.Prefix, cancellation: _stopping.Token).ToListAsync().ConfigureAwait(false);
-            return Apply(records) is null;
+            return (_fallback?.Copy?.IsOlderThan(records) == false && TryStartWithCopy()) || Apply(records) is null;
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {

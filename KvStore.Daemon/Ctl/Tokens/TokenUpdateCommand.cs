@@ -50,8 +50,9 @@ internal sealed class TokenUpdateCommand : AdminCommand
 
         // Even an update without a change is sent, because only the primary knows the newest rights.
         await client.Admin.ChangeAsync(new ChangeRequest.UpdateToken(seen, wanted), cancellation: interrupted);
-        await TokenSurvey.SpreadAsync(
+        var hasSpread = await TokenSurvey.SpreadAsync(
             client, node => node.Tokens.Any(token => token.Name == seen.Name && token.HasRightsOf(wanted)), interrupted);
+        if (!hasSpread) context.Say("A node has not learned of the change yet, and may still apply the old rights: see 'kvctl cluster status'.");
         if (survey.Silent.Count > 0)
             context.Say($"{Spoken.And(survey.Silent)} did not respond, and may still apply the old rights.");
         var document = TokenDocument.Json(wanted, use: null, line: null).Flag("changed", !wanted.HasRightsOf(seen));

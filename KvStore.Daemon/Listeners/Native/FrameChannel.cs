@@ -23,10 +23,13 @@ internal abstract class FrameChannel(FrameConnection connection)
     public abstract bool TrySend(FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default);
 
     /// <summary>Refuses a request, or with id 0 the connection.</summary>
-    public void SendError(ulong requestId, KvError code, string message, bool hasEffect = false)
+    public void SendError(ulong requestId, KvError code, string message, bool hasEffect = false) =>
+        SendError(requestId, ErrorReply.Refusal(code, message, hasEffect));
+
+    public void SendError(ulong requestId, ErrorReply error)
     {
         using var body = new FrameBuffer();
-        ErrorReply.Refusal(code, message, hasEffect).Encode(body);
+        error.Encode(body);
         TrySend(FrameType.Error, requestId, body.Written);
     }
 }
@@ -40,6 +43,7 @@ internal sealed class NativeChannel(FrameConnection connection) : FrameChannel(c
             + "On that host, 'sudo kvctl' needs no token",
         LoginFailure.InvalidToken => "this token is unknown, revoked or expired",
         LoginFailure.NoTokensYet => Login.NoTokensYet,
+        LoginFailure.StaleTokens => Login.StaleTokens,
         _ => "this secret came without encryption, so treat it as leaked. Rotate it, and use the whole kvd:// connection string",
     };
 

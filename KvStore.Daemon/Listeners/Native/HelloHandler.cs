@@ -154,8 +154,13 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     {
         var connection = channel.Connection;
         var login = Login.Authenticate(host, connection.RemoteName, hello.AuthProof, connection.IsEncrypted ? connection.Key : null, log, out var failure);
-        if (login is null) channel.SendError(0, failure == LoginFailure.NoTokensYet ? KvError.Unavailable : KvError.Unauthorized, channel.MessageFor(failure));
-        return login;
+        if (login is not null) return login;
+        var code = failure == LoginFailure.NoTokensYet ? KvError.Unavailable : KvError.Unauthorized;
+        var refusal = ErrorReply.Refusal(code, channel.MessageFor(failure), isWrite: false);
+
+        // After a refused handshake, released clients ask another node only if the code is Unauthorized.
+        channel.SendError(0, failure == LoginFailure.StaleTokens ? refusal with { Retryable = true } : refusal);
+        return null;
     }
 
     /// <summary>A probe learns only which node this is. A local operator also gets the credentials for the other members.</summary>

@@ -61,6 +61,8 @@ internal sealed class StubHost : IListenerHost
 
     public bool AwaitsTokens => false;
 
+    public bool MayHaveStaleTokens => false;
+
     public Core.Primitives.NodeId Self => new(1);
 
     public string EtcdListenOf(Core.Primitives.NodeId member) => "";

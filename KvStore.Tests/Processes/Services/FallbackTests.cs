@@ -7,6 +7,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Hosting;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Protocol.Fallback;
 using Microsoft.Extensions.Configuration;
 using NUnit.Framework;
@@ -176,11 +177,40 @@ internal sealed class FallbackTests
         cluster["n3"].Kill();
         Eventually.Holds(() => Exec(), run => run.Out == "1\n" && run.Error.Length > 0);
         Store.Save(FallbackFileTests.One($"{Prefix}A", "0"));
+        using (var settings = Configure()) (Exec().Out, settings["A"]).ShouldBe(("0\n", "0"), "the copy is newer than the replica");
+        File.WriteAllBytes(_path, (Store.Load()! with { SavedAt = DateTimeOffset.UnixEpoch }).Encode()!);
         using var service = Start().Prints("start 1\n");
         using (var settings = Configure()) (Exec().Out, settings["A"], Saved).ShouldBe(("1\n", "1", "0"));
         cluster["n2"].Start();
         Eventually.Holds(() => Saved == "1");
         service.Out.ShouldBe("start 1\n");
+    }
+
+    [Test]
+    [Slow]
+    public async Task The_refusal_of_a_node_that_has_missed_a_change_of_the_token_is_an_outage()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Failover with { IsSecured = true, HasApi = true });
+        var updated = cluster.TokenFor("updated");
+        cluster["n3"].Stop();
+        cluster.WaitForPrimaries();
+        Use(cluster);
+        cluster.Done("token", "update", "updated", "--prefix", Prefix);
+        Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
+        cluster["n1"].Kill();
+        cluster["n2"].Kill();
+        cluster["n3"].Start();
+
+        foreach (var token in (string[])[_token, updated])
+        {
+            _token = Regex.Replace(token, "@[^/]*/", $"@{cluster["n3"].Endpoint}/");
+            var run = Exec();
+            run.Error.ShouldContain("may have missed a change");
+            using var settings = Configure();
+            (run.Out, settings["A"], Saved).ShouldBe(("1\n", "1", "1"));
+            using var api = new ApiClient($"http://127.0.0.1:{cluster.ApiPorts[2]}", token.Split(':', '@')[2]);
+            (await api.SendAsync($"GET /v1/keys/{Prefix}A")).Expect(503);
+        }
     }
 
     private static string ProblemOf(ConfigurationRoot settings) =>

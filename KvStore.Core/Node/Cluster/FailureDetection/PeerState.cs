@@ -132,11 +132,15 @@ internal sealed class PeerState(NodeId id, int partitionCount)
         LastEchoNs = Math.Min(now, LastEchoNs + pauseNs);
     }
 
+    /// <summary>Whether one of its reports, since it was last down, has named no newer topology than this node's. Any thread.</summary>
+    public bool HasConfirmedTopology { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Stores the peer's report, or discards the last one if the argument is null. Any thread.</summary>
     public void TakeReport(StatusReply? report, long nowNs)
     {
         Volatile.Write(ref _report, report);
         if (report is not null) EtcdListen = report.EtcdListen;
+        else HasConfirmedTopology = false;
         Volatile.Write(ref _reportedNs, nowNs);
     }
 

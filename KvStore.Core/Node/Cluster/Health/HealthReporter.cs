@@ -156,7 +156,9 @@ internal sealed class HealthReporter(
 
     private void Receive(NodeId from, ReadOnlySpan<byte> body)
     {
-        if (heartbeats.Find(from) is { } peer && PeerBody.TryRead(body, StatusReply.Decode, out var report)) peer.TakeReport(report, context.NowNs);
+        if (heartbeats.Find(from) is not { } peer || !PeerBody.TryRead(body, StatusReply.Decode, out var report)) return;
+        peer.TakeReport(report, context.NowNs);
+        if (report.TopologyVersion <= context.Topology.Version) peer.HasConfirmedTopology = true;
     }
 
     private void Refresh()

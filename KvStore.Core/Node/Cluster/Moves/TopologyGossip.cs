@@ -53,6 +53,15 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
         }
     });
 
+    /// <summary>Whether this node has caught up with a majority, and still reaches it. If not, it may lack any change. Any thread.</summary>
+    public bool IsConfirmed()
+    {
+        var topology = context.Topology;
+        var confirming = heartbeats.Peers.Count(
+            peer => peer.Alive && (peer.HasConfirmedTopology || peer.Report?.TopologyVersion <= topology.Version));
+        return 2 * (1 + confirming) > topology.Members.Count(member => !member.IsVacant && member.TakesReplicas);
+    }
+
     /// <summary>Sends this node's topology to a peer. Any thread.</summary>
     public void SendTo(NodeId peer) => context.Transport.TrySend(peer, PeerLane.Log, PeerFrame.Topology, 0, context.Topology.Encode());
 

@@ -114,7 +114,9 @@ internal sealed class ExecCommand : CtlCommand
             read = await status.RetryOutagesAsync(
                 () => hasCopy ? FirstRead.FetchBrieflyAsync(environment, context) : FirstRead.FetchAsync(environment, context),
                 hasCopy && wait == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : wait);
-            await supply.OfferAsync(read.Records, read.IsStale, context.Interrupted);
+            if (read.IsStale && supply.Fallback?.Copy?.IsOlderThan(read.Records.SelectMany(records => records)) == false)
+                supply.Choice.OnNoValues("no primary has answered");
+            else await supply.OfferAsync(read.Records, read.IsStale, context.Interrupted);
         }
         catch (KvException refusal) when (hasCopy && read is not null)
         {

@@ -32,11 +32,12 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     /// Waits, for a limited time, until all reachable nodes know of a change. A node that does not know it yet could refuse a new secret, or accept an old one.
     /// </summary>
     /// <param name="knows">Whether this is the answer of a node that knows.</param>
-    public static Task SpreadAsync(KvClient client, Func<TokensReply, bool> knows, CancellationToken interrupted) =>
+    /// <returns>False if a node that answers may still not know.</returns>
+    public static Task<bool> SpreadAsync(KvClient client, Func<TokensReply, bool> knows, CancellationToken interrupted) =>
         SpreadAsync(client, FrameType.Tokens, body => knows(TokensReply.Decode(body)), interrupted);
 
     /// <summary>The same for any change that the reply to a request without a body shows.</summary>
-    public static async Task SpreadAsync(KvClient client, FrameType request, Func<ReadOnlySpan<byte>, bool> knows, CancellationToken interrupted)
+    public static async Task<bool> SpreadAsync(KvClient client, FrameType request, Func<ReadOnlySpan<byte>, bool> knows, CancellationToken interrupted)
     {
         try
         {
@@ -46,7 +47,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
                 var answers = topology.Members
                     .Select(member => client.AskAsync(member.Address, new OtherRequest(request), knows, s_timeout, interrupted).AsTask()).ToList();
                 await Task.WhenAll((IEnumerable<Task>)answers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (answers.TrueForAll(answer => !answer.IsCompletedSuccessfully || answer.Result)) return;
+                if (answers.TrueForAll(answer => !answer.IsCompletedSuccessfully || answer.Result)) return true;
                 await Task.Delay(s_spreadPause, interrupted);
             }
         }
@@ -54,6 +55,8 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
         {
             // The change is made, and only the waiting ends.
         }
+
+        return false;
     }
 
     /// <summary>Returns the connections of a token. This is a lower bound if some nodes did not answer.</summary>
