@@ -16,7 +16,8 @@ namespace KvStore.Protocol.Messages;
 /// 19 disable history: bytes16 prefix    20 report a <see cref="ClockJump"/>
 /// 21 rebuild: list of string name    22 return: list of string name
 /// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
-/// 24 update token: list of two tokens, as seen and as wanted. Each ends with its read prefixes, if any, and so does 12
+/// 24 update token: list of two tokens, as seen and as wanted. Each ends with its read prefixes, if any
+/// 25 as 12, and then a list of read prefixes that is not empty
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -145,6 +146,7 @@ public abstract record ChangeRequest
             Retire => 9,
             Relocate => 10,
             Forget => 11,
+            Admit { Token.ReadPrefixes.Count: > 0 } => 25,
             Admit => 12,
             Revoke => 13,
             ChangeSecrets => ChangeSecretsKind,
@@ -258,6 +260,7 @@ public abstract record ChangeRequest
             10 => new Relocate(reader.ReadString(), reader.ReadString()),
             11 => new Forget(reader.ReadUInt16()),
             12 => ReadAdmit(ref reader),
+            25 => WithReadPrefixes(ReadAdmit(ref reader), ref reader),
             13 => new Revoke(reader.ReadString()),
             ChangeSecretsKind when reader.ReadBool() is var isOld =>
                 new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
@@ -280,12 +283,12 @@ public abstract record ChangeRequest
         return request with { IsPlan = isPlan };
     }
 
-    private static Admit ReadAdmit(ref WireReader reader)
-    {
-        var token = AccessToken.Decode(ref reader);
-        var before = reader.ReadBytes16().ToArray();
-        return new Admit(token.WithReadPrefixesFrom(ref reader), before);
-    }
+    private static Admit ReadAdmit(ref WireReader reader) => new(AccessToken.Decode(ref reader), reader.ReadBytes16().ToArray());
+
+    private static Admit WithReadPrefixes(Admit admit, ref WireReader reader) =>
+        admit.Token.WithReadPrefixesFrom(ref reader) is { ReadPrefixes.Count: > 0 } token
+            ? admit with { Token = token }
+            : throw new WireException(WireError.Malformed, "the read prefixes of the token are missing");
 
     private static void WriteName(ref WireWriter writer, string name) => writer.String(name);
 

@@ -40,6 +40,16 @@ public sealed class MessageCodecTests
     }
 
     [Test]
+    public void A_new_token_cannot_lose_its_read_prefixes_by_truncation()
+    {
+        var token = new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf([]), ReadPrefixes = [new byte[1]] };
+        var body = RandomMessages.Bytes(new ChangeRequest.Admit(token).Encode);
+        ((ChangeRequest.Admit)ChangeRequest.Decode(body)).Token.ReadPrefixes.Count.ShouldBe(1);
+        for (var length = 0; length < body.Length; length++)
+            Should.Throw<WireException>(() => ChangeRequest.Decode(body.AsSpan(0, length)));
+    }
+
+    [Test]
     public void An_element_of_a_request_with_bytes_behind_its_last_field_is_refused()
     {
         var body = RandomMessages.Bytes(new ChangeRequest.Rebalance([("n1", 2u)]).Encode);
