@@ -27,6 +27,13 @@ internal sealed partial class ParallelFixtureTests
         parallel.Where(file => ProcessWideState().IsMatch(file.Text)).Select(file => file.Path).ShouldBeEmpty("remove [Parallelizable] from these fixtures");
     }
 
+    /// <summary>NUnit ignores the attribute there, and runs the cases beside other fixtures.</summary>
+    [Test]
+    public void No_test_with_parameters_opts_out_alone() =>
+        typeof(ParallelFixtureTests).Assembly.GetTypes().SelectMany(type => type.GetMethods())
+            .Where(method => method.IsDefined(typeof(NonParallelizableAttribute), false) && method.GetParameters().Length > 0)
+            .ShouldBeEmpty("mark their fixtures [NonParallelizable] instead");
+
     [GeneratedRegex(@"^\[NonParallelizable\]", RegexOptions.Multiline)]
     private static partial Regex OptsOut();
 

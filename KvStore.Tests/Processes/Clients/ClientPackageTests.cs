@@ -10,7 +10,7 @@ namespace KvStore.Tests.Processes.Clients;
 
 /// <summary>The programs of docs/how-to/use-python-and-node.md, outside the sources, with the installed packages and a secured cluster.</summary>
 [Slow]
-[Parallelizable]
+[NonParallelizable] // An interpreter needs CPU time to exit, which the clusters of other fixtures would take.
 internal sealed class ClientPackageTests
 {
     /// <summary>Only Debian's Python has Debian's modules.</summary>
@@ -134,7 +134,6 @@ internal sealed class ClientPackageTests
 
     /// <summary>A busy machine only adds time, so the best of a few rounds counts.</summary>
     [Test]
-    [NonParallelizable] // An interpreter needs CPU time to exit, which the clusters of other fixtures would take.
     public async Task A_service_follows_its_configuration_leads_and_stops_within_a_second([Values] bool isPython, [Values] Outage outage)
     {
         var seconds = double.MaxValue;
