@@ -95,6 +95,9 @@ public sealed class StorageEngine : IDisposable
     /// </summary>
     public bool IsFull => WriteController.Pressure(MemTables.Bytes, Level0Backlog) == WritePressure.Stall;
 
+    /// <summary>Whether full memtables wait for their flush, which takes most of a saturated disk.</summary>
+    internal bool HasFlushDebt => MemTables.Bytes >= _options.MemTableBytes;
+
     /// <summary>While space is short, whether there is still enough for deletions, which free space in the end.</summary>
     public bool TakesDeletions => !IsFull && _space.Bytes > _options.ReservedSpaceBytes / 4;
 

@@ -18,7 +18,12 @@ internal sealed class WriteBackWindow(WriteBackTarget target)
 
     private const int ShrinkDivisor = 8;
 
+    /// <summary>Debt makes no slice longer than this. A write waits for a few slices, and must not time out.</summary>
+    private const double MaxOwedNs = 750_000_000;
+
     private int _bytes = MinBytes;
+    private int _preparedBytes = MinBytes;
+    private int _inFlightBytes;
     private long? _begunNs;
 
     /// <summary>How many bytes the present slice still takes.</summary>
@@ -29,16 +34,18 @@ internal sealed class WriteBackWindow(WriteBackTarget target)
 
     /// <summary>The disk has finished the previous slice, and has begun the full one.</summary>
     /// <param name="nowNs">The time on a monotonic clock.</param>
-    /// <param name="owedBytes">The size that the next slice needs to keep up, however slow the disk is.</param>
+    /// <param name="owedBytes">The size that the next slice needs to keep up.</param>
     public void OnWrittenBack(long nowNs, long owedBytes = 0)
     {
         if (_begunNs is { } begunNs)
         {
             var change = target.Accepts(nowNs - begunNs) ? _bytes / GrowthDivisor : -_bytes / ShrinkDivisor;
             _bytes = Math.Clamp(_bytes + change, MinBytes, MaxBytes);
+            owedBytes = Math.Min(owedBytes, (long)(_inFlightBytes * MaxOwedNs / Math.Max(1, nowNs - begunNs)));
         }
 
         _begunNs = nowNs;
-        RoomBytes = (int)Math.Clamp(owedBytes, _bytes, MaxBytes) & -UnitBytes;
+        _inFlightBytes = _preparedBytes;
+        RoomBytes = _preparedBytes = (int)Math.Clamp(owedBytes, _bytes, MaxBytes) & -UnitBytes;
     }
 }

@@ -60,6 +60,23 @@ public sealed class BackgroundWritesTests
     }
 
     [Test]
+    public void Debt_does_not_make_a_slice_take_seconds_on_a_narrow_disk()
+    {
+        const int loggedBytes = 2 << 20;
+        var (pace, inFlightBytes, roundMs) = (_writes.NewPace(() => 2), 0, 0);
+        for (var round = 0; round < 40; round++)
+        {
+            _writes.NoteLogged(loggedBytes);
+            roundMs = (inFlightBytes + loggedBytes) / 4_000;
+            _clock.Advance(roundMs * 1_000_000L);
+            inFlightBytes = pace.RoomBytes;
+            pace.OnWrittenBack();
+        }
+
+        roundMs.ShouldBeInRange(600, 1_000);
+    }
+
+    [Test]
     public void A_large_value_reaches_the_disk_in_slices()
     {
         var disk = new SimDisk(1);

@@ -22,6 +22,25 @@ internal sealed class WriteBacklogTests
         (writes.Count * serviceNs).ShouldBeGreaterThan(19_500 * Ms);
     }
 
+    /// <summary>A primary's share of a disk of 4 MB/s during a flush.</summary>
+    [Test]
+    public void Bounds_the_wait_on_a_narrow_disk()
+    {
+        var writes = Run(10 * Ms, 16 << 10, _ => 30 * Ms);
+        writes.Where(write => write.AtNs > 10_000 * Ms).Max(write => write.WaitNs).ShouldBeLessThan(1_000 * Ms);
+        (writes.Count * 30).ShouldBeGreaterThan(19_500);
+    }
+
+    [Test]
+    public void Keeps_its_limit_through_a_stall_during_an_overload()
+    {
+        var served = 0;
+        var writes = Run(Ms, 16 << 10, _ => (++served == 2_000 ? 8_000 : 2) * Ms);
+        var afterStall = writes.FindAll(write => write.AtNs > 13_000 * Ms);
+        afterStall.Count.ShouldBeGreaterThan(3_000);
+        afterStall.Max(write => write.WaitNs).ShouldBeLessThan(1_000 * Ms);
+    }
+
     [Test]
     public void Refuses_nothing_soon_after_the_capacity_has_risen()
     {

@@ -107,6 +107,21 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    public void Disks_whose_latency_rises_during_an_overload_keep_their_capacity()
+    {
+        const int factor = 6;
+        using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
+        var heavy = Send(cluster, 2 * Capacity, 26, Put(ValueBytes));
+        cluster.World.RunFor(4_000 * Ms);
+        cluster.WithSyncs(factor * SyncMs, factor * SyncMs, factor * SyncMs).World.RunFor(12_000 * Ms);
+        var before = Applied();
+        cluster.World.RunFor(10_000 * Ms);
+        (Applied() - before).ShouldBeGreaterThan(8 * Capacity / factor);
+
+        int Applied() => heavy.Count(reply => reply.Type == FrameType.WriteReply);
+    }
+
+    [Test]
     public void A_saturated_disk_does_not_count_as_slow()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);

@@ -22,6 +22,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Two full batches of the WAL.</summary>
     private const long SaturatedBytes = 2 << 20;
 
+    /// <summary>One full batch of the WAL.</summary>
+    private const long ShortQueueBytes = 1 << 20;
+
     /// <summary>One sync that ended a longer stall says little about the next one.</summary>
     private const long MaxSyncNs = 30_000_000_000;
 
@@ -77,9 +80,18 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         LogOnset(condition & ~Condition);
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
+        context.BaseWriteNs = BaseWriteNs(isOverloaded, nowNs);
+    }
 
-        // Under overload, the sync times include the device's queue. They must not justify a still longer one.
-        context.BaseWriteNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs)) / (IsSaturated ? 2 : 1);
+    /// <summary>
+    /// Under overload, the sync times include the device's queue. They must not justify a still longer one. If a disk has
+    /// really become slower, the refusals shorten its queue, and then its time counts again.
+    /// </summary>
+    private long BaseWriteNs(bool isOverloaded, long nowNs)
+    {
+        var measuredNs = Math.Max(Fitness.SyncNs, FollowerWriteNs(nowNs)) / (IsSaturated ? 2 : 1);
+        var hasQueue = log.PendingBytes > ShortQueueBytes || context.Storage().HasFlushDebt;
+        return isOverloaded && hasQueue ? Math.Min(measuredNs, context.BaseWriteNs) : measuredNs;
     }
 
     private void LogOnset(NodeCondition begun)

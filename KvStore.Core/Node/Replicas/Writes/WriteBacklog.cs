@@ -21,16 +21,26 @@ internal sealed class WriteBacklog(Prng random)
     /// <summary>The limit ends when no write has completed late for this many target waits.</summary>
     private const int ExpiryTargets = 5;
 
+    /// <summary>
+    /// A stall during an overload completes nothing, so refusals keep the limit for this long. Otherwise the backlog would
+    /// grow to its limit in bytes, and the disks would then write only entries whose clients have left.
+    /// </summary>
+    private const long MaxStallNs = 30_000_000_000;
+
     /// <summary>A write costs its bytes, and this much for its CPU time.</summary>
     private const int CostPerWrite = 4 << 10;
 
-    /// <summary>A smaller backlog fits into one sync, so refusals would not shorten its wait.</summary>
-    private const long MinLimit = 1 << 20;
+    /// <summary>A smaller backlog fits into one sync, so its wait proves no overload.</summary>
+    private const long MinQueue = 1 << 20;
+
+    /// <summary>All primaries share each disk, and one of a few MB/s must write all their backlogs in time.</summary>
+    private const long MinLimit = 128 << 10;
 
     private readonly Dictionary<WriteFlow, long> _flows = [];
     private WriteFlow _heaviest;
     private long _completed;
     private long _firstLateNs;
+    private long _keepsLimitUntilNs;
     private LateWrite? _lastLate;
 
     /// <summary>An admitted write.</summary>
@@ -66,7 +76,9 @@ internal sealed class WriteBacklog(Prng random)
 
         // The chance rises up to twice the limit. With a sharp limit, the clients that have just been answered would
         // take every free place, and those that back off would starve.
-        return IsHeavy(flow) && (long)(random.NextUInt64() % (ulong)limit) < Cost - limit;
+        if (!IsHeavy(flow) || (long)(random.NextUInt64() % (ulong)limit) >= Cost - limit) return false;
+        _keepsLimitUntilNs = Math.Min(nowNs + (ExpiryTargets * TargetNs), late.EndedNs + MaxStallNs);
+        return true;
     }
 
     /// <summary>Whether a flow has more than half as much in the backlog as the heaviest one.</summary>
@@ -78,7 +90,7 @@ internal sealed class WriteBacklog(Prng random)
     }
 
     /// <summary>Whether refusing a flow's writes would shorten the wait of the others.</summary>
-    public bool IsExcess(in WriteFlow flow) => Cost > MinLimit && IsHeavy(flow);
+    public bool IsExcess(in WriteFlow flow) => Cost > MinQueue && IsHeavy(flow);
 
     public Ticket TicketFor(in WriteFlow flow, int bytes, long nowNs) => new(flow, bytes + CostPerWrite, nowNs, _completed);
 
@@ -102,7 +114,7 @@ internal sealed class WriteBacklog(Prng random)
         _completed += ticket.Cost;
         _lastLate = CurrentLate(nowNs);
         var waitNs = nowNs - ticket.AdmittedNs;
-        if (Cost <= MinLimit && !(_lastLate is { } late && HasQueue(late)))
+        if (Cost <= MinQueue && !(_lastLate is { } late && HasQueue(late)))
         {
             _lastLate = null;
         }
@@ -118,6 +130,9 @@ internal sealed class WriteBacklog(Prng random)
     private bool HasQueue(in LateWrite last) => last.EndedNs - _firstLateNs >= MinLateForNs;
 
     /// <summary>The target may have risen since, because a peer reports a slow sync only after it.</summary>
-    private LateWrite? CurrentLate(long nowNs) =>
-        _lastLate is { } late && IsLate(late.WaitNs) && nowNs - late.EndedNs < ExpiryTargets * TargetNs ? late : null;
+    private LateWrite? CurrentLate(long nowNs)
+    {
+        if (nowNs < _keepsLimitUntilNs) return _lastLate;
+        return _lastLate is { } late && IsLate(late.WaitNs) && nowNs - late.EndedNs < ExpiryTargets * TargetNs ? late : null;
+    }
 }
