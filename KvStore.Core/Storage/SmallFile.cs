@@ -28,6 +28,14 @@ internal static class SmallFile
         fileSystem.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
+    /// <summary>Overwrites a file of the same size, and syncs it. That spares the file system's journal, but a power cut may tear it.</summary>
+    public static void Overwrite(IFileSystem fileSystem, string path, ReadOnlySpan<byte> bytes)
+    {
+        using var file = fileSystem.Open(path, FileOpenMode.ReadWrite);
+        file.Write(0, bytes);
+        file.DataSync();
+    }
+
     /// <summary>Of a file that is too large to be ours, only the beginning is read. Its checksum then fails, as with any other corruption.</summary>
     public static byte[] Read(IFileSystem fileSystem, string path, int maxBytes = MaxBytes)
     {

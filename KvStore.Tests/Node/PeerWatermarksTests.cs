@@ -57,8 +57,26 @@ public sealed class PeerWatermarksTests
             marks.Tick(ms * 1_000_000L, save => save());
         }
 
-        _disk.Count(DiskCall.Rename).ShouldBe(6, "from 0 to 5 s");
+        _disk.Count(DiskCall.Rename).ShouldBe(2, "both files at the admission");
+        _disk.Count(DiskCall.Write).ShouldBe(2 + 5, "and one of them from 1 to 5 s");
         Open().TryAdmit(s_peer, boot: 2, new Lsn(4_899), out _).ShouldBeFalse();
+    }
+
+    [Test]
+    public void A_torn_write_loses_only_itself([Values(3, 4)] int seconds)
+    {
+        var marks = Advanced(seconds);
+        var newest = PeerWatermarks.FileNames.Single(name => _disk.Content($"/data/{name}").AsSpan().SequenceEqual(marks.Encode()));
+        _disk.SetContent($"/data/{newest}", "torn"u8);
+        Open().DurableOf(s_peer).ShouldBe(new Lsn((ulong)seconds - 1));
+    }
+
+    [Test]
+    public void After_a_stop_an_earlier_release_finds_the_newest_marks([Values(3, 4)] int seconds)
+    {
+        var marks = Advanced(seconds);
+        marks.Save();
+        _disk.Content("/data/peers").ShouldBe(marks.Encode());
     }
 
     [Test]
@@ -82,6 +100,19 @@ public sealed class PeerWatermarksTests
         marks.Advance(s_peer, boot: 1, new Lsn(6));
         marks.Save();
         Open().TryAdmit(s_peer, boot: 2, new Lsn(5), out _).ShouldBeFalse();
+    }
+
+    private PeerWatermarks Advanced(int seconds)
+    {
+        var marks = Open();
+        marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _);
+        for (var second = 1; second <= seconds; second++)
+        {
+            marks.Advance(s_peer, boot: 1, new Lsn((ulong)second));
+            marks.Tick(second * 1_000_000_000L, save => save());
+        }
+
+        return marks;
     }
 
     private PeerWatermarks Open() => PeerWatermarks.Open(_disk, "/data", _notes);

@@ -33,7 +33,7 @@ public sealed class ForgottenReplicaTests
         for (var node = 1; node <= 4; node++)
         {
             cluster.Crash(node);
-            var marks = ((string[])[PeerWatermarks.FileName, StartsFile.FileName]).Select(name => $"{SimCluster.Directory}/{name}");
+            var marks = ((string[])[.. PeerWatermarks.FileNames, StartsFile.FileName]).Select(name => $"{SimCluster.Directory}/{name}");
             foreach (var path in marks.Where(cluster.DiskOf(node).FileExists)) cluster.DiskOf(node).Delete(path);
         }
 

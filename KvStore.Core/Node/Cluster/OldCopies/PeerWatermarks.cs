@@ -14,6 +14,9 @@ namespace KvStore.Core.Node.Cluster.OldCopies;
 /// <remarks>
 /// The file <c>peers</c> is little-endian: 8 bytes "KVDPEERS", for each member u16 node, u64 boot number and u64 LSN, then u64 XXH3-64 of all that. It is a
 /// second line of defence: without it, only the heartbeats since this node's start count. So a corrupt file does not prevent the start.
+///
+/// Replacing a file each second would wear the disk. So new LSNs are written in place, in turn to this file and to a second one. A torn write leaves
+/// the other file intact.
 /// </remarks>
 internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, INodeLog log)
 {
@@ -21,11 +24,16 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
     private const int EntrySize = 18;
     private const long SaveEveryNs = 1_000_000_000;
 
+    public static readonly string[] FileNames = [FileName, "peers.2"];
+
     private readonly Lock _gate = new();
     private readonly SortedDictionary<NodeId, Mark> _marks = [];
     private bool _isChanged;
     private long _nextSaveNs;
     private int _isSaving;
+
+    /// <summary>The file that is overwritten next. Null unless both are intact, and differ from the marks only in their LSNs.</summary>
+    private int? _nextFile;
 
     /// <param name="Boot">The start that was admitted last.</param>
     /// <param name="Durable">The greatest LSN that was durable on the peer, in any start.</param>
@@ -38,14 +46,15 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
 
     private static ReadOnlySpan<byte> Magic => "KVDPEERS"u8;
 
-    /// <summary>Reads the file, if it is there.</summary>
+    /// <summary>Reads the files that are there.</summary>
     /// <exception cref="DiskException">It cannot be read.</exception>
     public static PeerWatermarks Open(IFileSystem fileSystem, string directory, INodeLog log)
     {
         var marks = new PeerWatermarks(fileSystem, directory, log);
-        var path = Path.Combine(directory, FileName);
-        if (fileSystem.FileExists(path) && !marks.TryDecode(SmallFile.Read(fileSystem, path)))
-            log.Warn($"{path} is corrupt: until its peers send heartbeats, this node cannot detect that one of them has lost acknowledged state");
+        var paths = FileNames.Select(name => Path.Combine(directory, name)).Where(fileSystem.FileExists).ToList();
+        var intact = paths.FindAll(path => marks.TryDecode(SmallFile.Read(fileSystem, path)));
+        if (paths.Count > 0 && intact.Count == 0)
+            log.Warn($"{paths[0]} is corrupt: until its peers send heartbeats, this node cannot detect that one of them has lost acknowledged state");
         return marks;
     }
 
@@ -122,27 +131,34 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         run(() =>
         {
             Volatile.Write(ref _isSaving, 0);
-            Save();
+            Save(mayOverwrite: true);
         });
     }
 
-    /// <summary>Writes the file, if there is anything new. Blocks on the disk. One thread at a time.</summary>
-    public void Save()
+    /// <summary>Writes what is new. Blocks on the disk. One thread at a time.</summary>
+    /// <param name="mayOverwrite">Whether one file is enough. At a stop it is not, because an earlier release reads only the first.</param>
+    public void Save(bool mayOverwrite = false)
     {
         byte[] bytes;
+        int? overwritten;
         lock (_gate)
         {
-            if (!_isChanged) return;
+            if (!_isChanged && (mayOverwrite || _nextFile is null)) return;
             _isChanged = false;
             bytes = Encode();
+            overwritten = mayOverwrite ? _nextFile : null;
+            _nextFile = overwritten == 0 ? 1 : 0;
         }
 
         try
         {
-            SmallFile.Replace(fileSystem, Path.Combine(directory, FileName), bytes);
+            if (overwritten is { } one) SmallFile.Overwrite(fileSystem, Path.Combine(directory, FileNames[one]), bytes);
+            else foreach (var name in FileNames) SmallFile.Replace(fileSystem, Path.Combine(directory, name), bytes);
         }
         catch (DiskException e)
         {
+            lock (_gate) _nextFile = null;
+
             // The next write includes this one's content. A broken disk stops the node through its WAL.
             log.Warn($"the file {FileName} could not be written: {e.Message}");
         }
@@ -173,7 +189,8 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         while (reader.Remaining > 0)
         {
             var peer = new NodeId(reader.ReadUInt16());
-            _marks[peer] = new Mark(reader.ReadUInt64(), new Lsn(reader.ReadUInt64()), HasForgotten: false);
+            var mark = new Mark(reader.ReadUInt64(), new Lsn(reader.ReadUInt64()), HasForgotten: false);
+            if (!_marks.TryGetValue(peer, out var known) || mark.Durable > known.Durable) _marks[peer] = mark;
         }
 
         return true;
@@ -181,6 +198,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
 
     private void Set(NodeId peer, Mark mark)
     {
+        if (!_marks.TryGetValue(peer, out var old) || old.Boot != mark.Boot) _nextFile = null;
         _marks[peer] = mark;
         _isChanged = true;
     }
