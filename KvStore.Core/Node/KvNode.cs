@@ -96,7 +96,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             _context, identity, _replicaMap, _wal, _heartbeats, _watermarks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report,
             _orphans);
         _gcHorizons = new GcHorizonAdvancer(_context, _replicaMap, _heartbeats);
-        _scrubber = new Scrubber(_context, _replicaMap, IsAlive, seams.Random.Fork());
+        _scrubber = new Scrubber(_context, _replicaMap, IsAlive, seams.Random.Fork(), ScrubTimes.Open(seams.FileSystem, directory));
         Coordinator = new Coordinator(_context, identity.Starts, _replicaMap, _heartbeats, _health, _scrubber, _gcHorizons);
         _groupConfigs = new GroupConfigSync(_context, identity.Incarnation, _replicaMap, _replicas, _heartbeats, seams.Fatal);
         _mover = new ReplicaMover(_context, _replicaMap, _heartbeats, _groupConfigs, _snapshotTransfer);
@@ -426,7 +426,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
         _history.Register(_services);
         _mover.Register(_services);
-        _scrubber.Register(_services);
+        _scrubber.Register(_services, _snapshotTransfer.Run);
         _gcHorizons.Register(_services);
         new RetentionService(_context, _replicaMap, _heartbeats).Register(_services);
         new SpaceReclaimer(_context, _replicaMap).Register(_services);
@@ -435,6 +435,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _groupConfigs.Register(_services);
         _replicas.Register(_services);
         _topologyGossip.Register(_services);
+        _context.TicksAtStart = _replicaMap.NewestTicks;
         new DowntimeJumps(_context, _seams.FileSystem, directory, (long)_replicaMap.NewestMs, _snapshotTransfer.Run)
             .Register(_services);
         _controller.Register(_services);

@@ -72,7 +72,7 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
         for (var next = _confirmed.Length - 1; next >= 0; next--)
         {
             if (period.LagMs > ClockJump.ToleranceMs && logMs >= _confirmed[next].ToMs - MarginMs)
-                latestMs = Math.Max(latestMs, Math.Min(logMs, period.EndMs) + period.LagMs);
+                latestMs = Math.Max(latestMs, Math.Min(Math.Min(logMs, period.EndMs) + period.LagMs, LimitOf(logMs, nowMs)));
             period = period.Before(_confirmed[next]);
         }
 
@@ -115,8 +115,16 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
         }
 
         // A time in the future, or one that the clock has skipped, comes from a jump that is not listed.
-        return earliestMs <= latestMs ? (earliestMs, latestMs) : (0, nowMs);
+        if (earliestMs > latestMs) return (0, Math.Min(nowMs, LimitOf(shownMs, nowMs)));
+        return (earliestMs, Math.Max(earliestMs, Math.Min(latestMs, LimitOf(shownMs, nowMs))));
     }
+
+    /// <summary>
+    /// Returns the latest moment at which the clock can have shown a time. A time that the present period lacks was shown before
+    /// the last jump. Without this limit, a setback that is missing from the list would cast doubt on all later times.
+    /// </summary>
+    private long LimitOf(long shownMs, long nowMs) =>
+        _confirmed is [.., var last] && last.ToMs <= nowMs + MarginMs ? Math.Max(shownMs, last.ToMs + MarginMs) : long.MaxValue;
 
     /// <summary>Whether the clock has shown a time, and was then set back.</summary>
     private bool Explains(long logMs) => all.Any(jump =>

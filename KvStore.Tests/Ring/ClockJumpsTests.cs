@@ -38,6 +38,16 @@ internal sealed class ClockJumpsTests
         jumps.RangeOf(1_500_000, 30_000_000).ShouldBe((0, 5_000_000));
     }
 
+    /// <summary>The hosts have booted at 1970, and only the corrections are listed.</summary>
+    [Test]
+    public void A_missing_setback_casts_no_doubt_on_times_after_its_correction([Range(1, 3)] int boots, [Values(10, 90_000, 101_500)] int shown)
+    {
+        var jumps = Of([.. Enumerable.Range(1, boots).Select(n => (20L, 100_000L + (n * 1_000)))]);
+        var latestMs = Math.Max(shown, 100_001 + (boots * 1_000)) * 1_000L;
+        jumps.RangeOf(shown * 1_000L, 900_000_000).LatestMs.ShouldBeInRange(101_000_000 - 20_000, latestMs);
+        jumps.LatestOfLogTime(shown * 1_000L, 900_000_000).ShouldBeInRange(101_000_000 - 20_000, latestMs);
+    }
+
     private static ClockJumps Of(params (long From, long To)[] steps) =>
         steps.Aggregate(ClockJumps.None, (jumps, step) => jumps.With(new ClockJump(step.From * 1_000, step.To * 1_000)));
 }

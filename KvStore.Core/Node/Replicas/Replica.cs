@@ -356,7 +356,7 @@ internal sealed class Replica : IDisposable
     private void Refuse(PendingWrite write, WriteVerdict verdict) =>
         write.Completion.Complete(write, WriteEnd.Refused(verdict, _sender.NodeOf(_raft.Leader)));
 
-    private ulong NextTicks() => _lastTicks = Context.Clock.IsKnown ? Math.Max(Context.Hlc.Now().Ticks, _lastTicks + 1) : _lastTicks + 1;
+    private ulong NextTicks() => _lastTicks = Math.Max(Context.Clock.IsKnown ? Context.Hlc.Now().Ticks : 0, Context.ProvenTicks(_lastTicks) + 1);
 
     /// <summary>Fills in the header of an entry that this leader is about to log. Each entry needs a later time than the one before.</summary>
     internal void Stamp(EntryKind kind, Span<byte> payload) => new EntryHeader(kind, false, Context.Self, NextTicks()).Write(payload);

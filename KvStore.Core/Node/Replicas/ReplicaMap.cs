@@ -44,7 +44,10 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
     public int Closing => Volatile.Read(ref _closing);
 
     /// <summary>The newest time in the logs here, in ms since the Unix epoch. 0 if they are empty.</summary>
-    public ulong NewestMs => All.Aggregate(0UL, (newest, held) => Math.Max(newest, (ulong)HybridTime.MsOf(held.Status.Read().LastTicks)));
+    public ulong NewestMs => (ulong)HybridTime.MsOf(NewestTicks);
+
+    /// <summary>The same in hybrid clock ticks.</summary>
+    public ulong NewestTicks => All.Aggregate(0UL, (newest, held) => Math.Max(newest, held.Status.Read().LastTicks));
 
     /// <summary>Null if the partition is not here, or does not exist.</summary>
     public LocalReplica? Find(PartitionId partition) =>

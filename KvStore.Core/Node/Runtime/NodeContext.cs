@@ -123,6 +123,9 @@ internal sealed class NodeContext
     /// <summary>How long a write takes on these disks and links if it waits in no queue. Any thread.</summary>
     public long BaseWriteNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>The newest time that any log had at the start, in hybrid clock ticks. Any thread.</summary>
+    public ulong TicksAtStart { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
 
     /// <summary>The shortest recent WAL sync.</summary>
@@ -151,6 +154,13 @@ internal sealed class NodeContext
 
     /// <summary>How many bytes of the log are in memory because their partitions cannot apply anything now.</summary>
     public long StalledBytes;
+
+    /// <summary>
+    /// Returns the time from which a log continues. If the clock is far behind it, as after a boot at 1970, the other logs
+    /// prove how late it is. Otherwise the expired records of a quiet partition would return.
+    /// </summary>
+    public ulong ProvenTicks(ulong logTicks) =>
+        logTicks < TicksAtStart && HybridTime.MsOf(logTicks) - Clock.WallMs > Options.MaxClockSkewMs ? TicksAtStart : logTicks;
 }
 
 /// <summary>Records what happens on a node. In production this is structured logging, and in a simulation the timeline.</summary>

@@ -59,7 +59,7 @@ public sealed class NodeCounters
     /// <summary>Scrubs led by this node in which all replicas were equal.</summary>
     public long PartitionsCompared;
 
-    /// <summary>The longest time since the last successful scrub, or since the election if that is later, over the partitions that this node leads.</summary>
+    /// <summary>The longest time since the last successful scrub, or since the replica came to this node, over the partitions that this node leads.</summary>
     public long NotComparedForNs;
 
     /// <summary>The longest time that tombstones or expiring records have waited for the GC horizon, over the partitions that this node leads.</summary>

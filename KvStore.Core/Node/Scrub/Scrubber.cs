@@ -24,26 +24,30 @@ internal sealed class Scrubber
 
     private const int MaxDoublings = 16;
 
+    /// <summary>Even with a wrong clock, an age must fit into nanoseconds.</summary>
+    private const long MaxAgeMs = long.MaxValue / 2_000_000;
+
     private readonly NodeContext _context;
     private readonly ReplicaMap _replicaMap;
     private readonly Func<NodeId, bool> _isUp;
     private readonly Prng _random;
+    private readonly ScrubTimes _times;
     private readonly Lock _gate = new();
     private readonly Schedule?[] _schedules;
     private Round? _round;
 
     /// <param name="isUp">Whether a peer is alive.</param>
-    /// <param name="random">A new leader does not know when the last scrub was, so it starts at a random point of the interval.</param>
-    public Scrubber(NodeContext context, ReplicaMap replicaMap, Func<NodeId, bool> isUp, Prng random)
+    /// <param name="random">The first scrubs of the partitions begin at random points of the interval.</param>
+    public Scrubber(NodeContext context, ReplicaMap replicaMap, Func<NodeId, bool> isUp, Prng random, ScrubTimes times)
     {
-        (_context, _replicaMap, _isUp, _random) = (context, replicaMap, isUp, random);
+        (_context, _replicaMap, _isUp, _random, _times) = (context, replicaMap, isUp, random, times);
         _schedules = new Schedule?[_context.Topology.PartitionCount];
     }
 
     /// <summary>The scrub schedule of a partition that this node leads.</summary>
     private sealed class Schedule
     {
-        /// <summary>When all replicas were equal for the last time, or when this node began to lead.</summary>
+        /// <summary>When all replicas were equal for the last time, or the <see cref="ScrubTime"/> from before this node began to lead.</summary>
         public required long SinceNs { get; set; }
 
         public required long DueNs { get; set; }
@@ -80,11 +84,12 @@ internal sealed class Scrubber
 
     private long IntervalNs => _context.Options.ScrubIntervalMs * 1_000_000L;
 
-    public void Register(NodeServices services)
+    /// <param name="runOnDisk">Runs work that may block.</param>
+    public void Register(NodeServices services, Action<Action> runOnDisk)
     {
         var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, SendReport);
         _context.ScrubRequested = reader.Begin;
-        services.Every(NodeServices.SecondNs, Tick);
+        services.Every(NodeServices.SecondNs, () => Tick(runOnDisk));
         services.Handle([PeerFrame.Digest, PeerFrame.DigestMismatch], (from, type, _, body) => Receive(from, type, body));
         services.Own(reader);
     }
@@ -103,7 +108,7 @@ internal sealed class Scrubber
             foreach (var held in _replicaMap.All)
             {
                 if (!Leads(held) || (!node.IsNone && held.Status.Configuration.ReplicaOn(node) is null)) continue;
-                var schedule = _schedules[held.Id.Value] ??= NewSchedule();
+                var schedule = _schedules[held.Id.Value] ??= NewSchedule(held.Id);
                 if (schedule.BegunNs < fromNs) schedule.EqualNs = 0;
                 if (schedule.BegunNs < fromNs) (schedule.DueNs, schedule.IsRequested) = (Math.Min(schedule.DueNs, _context.NowNs), true);
                 else if (schedule.Result is not (null or Agreement.Equal)) schedule.DueNs = Math.Min(schedule.DueNs, schedule.BegunNs + RetryNs);
@@ -119,12 +124,14 @@ internal sealed class Scrubber
     /// <summary>What this node has found or replaced on its own disk within a time. Any thread.</summary>
     public IReadOnlyList<RepairEvent> Events(long withinNs) => _replicaMap.Repairs.Within(withinNs, _context.NowNs);
 
-    private void Tick()
+    private void Tick(Action<Action> runOnDisk)
     {
         lock (_gate)
         {
             if (_round is { } round && (!Leads(round.Replica) || HasGoneSilent(round))) End(round);
             BeginNext();
+            if (_context.Clock.IsAgreed) _times.Follow(Array.ConvertAll(_replicaMap.All, held => held.Id), _context.Clock.WallMs);
+            _times.Save(runOnDisk);
 
             // A replica that was closed meanwhile still has a schedule.
             _context.Counters.NotComparedForNs = _replicaMap.All.Where(Leads).Select(held => _schedules[held.Id.Value]).OfType<Schedule>()
@@ -143,12 +150,15 @@ internal sealed class Scrubber
     private bool HasGoneSilent(Round round) =>
         round.ReportedNs.Any(reported => !round.Answers.ContainsKey(reported.Key) && _context.NowNs - reported.Value > SilenceNs);
 
-    private Schedule NewSchedule()
+    private Schedule NewSchedule(PartitionId partition)
     {
         // An interval of more than 24 days has more milliseconds than one draw covers.
         var stepMs = (_context.Options.ScrubIntervalMs / int.MaxValue) + 1;
         var delayMs = _random.Next((int)(_context.Options.ScrubIntervalMs / stepMs)) * stepMs;
-        return new() { SinceNs = _context.NowNs, DueNs = _context.NowNs + (delayMs * 1_000_000) };
+        var nowMs = _context.Clock.WallMs;
+        var last = _times.Find(partition, nowMs) ?? new ScrubTime(nowMs, IsScrubbed: false);
+        var sinceNs = _context.NowNs - (Math.Min(nowMs - last.SinceMs, MaxAgeMs) * 1_000_000);
+        return new() { SinceNs = sinceNs, DueNs = sinceNs + (last.IsScrubbed ? IntervalNs : delayMs * 1_000_000) };
     }
 
     private RepairState StateOf(ReplicaStatus status, Schedule schedule, long fromNs)
@@ -179,7 +189,7 @@ internal sealed class Scrubber
                 continue;
             }
 
-            schedule ??= NewSchedule();
+            schedule ??= NewSchedule(held.Id);
 
             // A partition with a corrupt replica is scrubbed as soon as that replica is replaced or no longer reported.
             if (HasCorruption(held.Status)) schedule.DueNs = Math.Min(schedule.DueNs, _context.NowNs);
@@ -212,6 +222,10 @@ internal sealed class Scrubber
             OnReport(leader, report);
             return;
         }
+
+        // A follower does not learn the result. If it becomes the primary, its own last read counts.
+        if (report is { HasEnded: true, Digest: not null })
+            lock (_gate) _times.OnScrubbed(report.Partition, _context.Clock.WallMs);
 
         var body = new ByteBuffer();
         report.Encode(body);
@@ -256,6 +270,7 @@ internal sealed class Scrubber
         {
             Interlocked.Increment(ref _context.Counters.PartitionsCompared);
             (schedule.SinceNs, schedule.Failures) = (_context.NowNs, 0);
+            _times.OnScrubbed(round.Replica.Id, _context.Clock.WallMs);
             schedule.DueNs = _context.NowNs + (schedule.IsRequested ? 0 : IntervalNs);
             return;
         }

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Scrub;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -91,6 +92,7 @@ internal static class SmallFileTargets
         OnDisk("starts", [nameof(StartsFile), nameof(KnownStarts), nameof(OldCopyDetector)], StartsFile.FileName, RepairEnd,
             (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk =>
                 StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
+        OnDisk("scrubs", [nameof(ScrubTimes)], ScrubTimes.FileName, RepairEnd, WriteScrubTimes, disk => ScrubTimes.Open(disk, Directory).Encode()),
         OnDisk("clock", [nameof(ClockFile)], ClockFile.FileName, RepairEnd,
             (disk, random) => new ClockFile((ulong)random.NextInt64(), random.NextInt64()).Write(disk, Directory),
             disk => ClockFile.Read(disk, Directory)?.Encode() ?? []),
@@ -193,5 +195,13 @@ internal static class SmallFileTargets
         const int documentAt = 16 + ClusterFile.SecretBytes;
         if (input.Length > documentAt + 8) RepairEnd(input[documentAt..^8]);
         RepairEnd(input);
+    }
+
+    private static void WriteScrubTimes(SimDisk disk, Random random)
+    {
+        var times = ScrubTimes.Open(disk, Directory);
+        times.Follow([new(0), new(1)], random.NextInt64());
+        times.OnScrubbed(new PartitionId((ushort)random.Next(4)), random.NextInt64());
+        times.Save(write => write());
     }
 }

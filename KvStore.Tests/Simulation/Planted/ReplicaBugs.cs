@@ -20,7 +20,7 @@ internal static class ReplicaBugs
                 Partition, "Writes.Add(index, _raft.Term, ticks, write);",
                 "Writes.Add(index, _raft.Term, ticks, write); Writes.OnDurable(index, Store, Context.Self, _shard.NowNs);")),
         new("timestamps-run-back", "timestamps increase along a log",
-            new PlantedEdit(Partition, "Math.Max(Context.Hlc.Now().Ticks, _lastTicks + 1)", "Context.Hlc.Now().Ticks"))
+            new PlantedEdit(Partition, "Context.ProvenTicks(_lastTicks) + 1", "Context.Clock.IsKnown ? 0 : _lastTicks + 1"))
         {
             Story = "A_primary_whose_clock_is_behind",
         },
