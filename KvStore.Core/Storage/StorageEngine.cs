@@ -58,7 +58,8 @@ public sealed class StorageEngine : IDisposable
         _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceChecked, Fail);
         _flush = new FlushWorker(this, _tree, scheduler, options.StepBytes);
         _corrupt = new CorruptTables(_tree, scheduler, Find, WakeCompactions);
-        var picker = new CompactionPicker(options, CountBetween, Burst);
+        Space = new SpaceSampler(_tree);
+        var picker = new CompactionPicker(options, CountBetween, Burst, Space);
         var limiter = new RateLimiter(clock, options.CompactionBytesPerSecond);
         _compactions = [.. Enumerable.Range(0, options.CompactionLanes)
             .Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
@@ -121,6 +122,10 @@ public sealed class StorageEngine : IDisposable
     internal WriteBurst Burst { get; }
 
     internal PrefixIndex Prefixes { get; }
+
+    internal SpaceSampler Space { get; }
+
+    internal bool IsCompactingAll => _tree.FullCompaction is not null;
 
     internal StorageCounters Counters { get; } = new();
 
@@ -296,7 +301,8 @@ public sealed class StorageEngine : IDisposable
         return new StorageStatistics(
             MemTables.Bytes, Chunks.UsedBytes, Chunks.FreeBytes, _cache.UsedBytes, _cache.Hits, _cache.Misses,
             levels, Counters.Flushes, Counters.FlushedBytes, Counters.Compactions, Counters.CompactedBytes, Counters.Corruptions, _corrupt.Count,
-            _space.Bytes, Pressure);
+            _space.Bytes, Pressure)
+        { Space = Space.Estimate };
     }
 
     /// <summary>
@@ -326,10 +332,17 @@ public sealed class StorageEngine : IDisposable
             : new(_fs, _tree.Directory, _tree.NewFileNumber, _options.TableBytes, _options.TableRecords,
                 _background.NewPace(() => Level0Backlog / (2.0 * _options.Level0CompactionTables)));
 
-    /// <summary>Rewrites all tables without their dead records, until space is no longer short. Does not wait. Any thread.</summary>
+    /// <summary>Rewrites all tables without their dead records. On a full disk, that ends with the shortage. Does not wait. Any thread.</summary>
     internal void CompactAll()
     {
-        _tree.RewriteBelow = _tree.NewFileNumber();
+        _tree.FullCompaction = new FullCompaction(_tree.NewFileNumber(), LacksSpace);
+        WakeCompactions();
+    }
+
+    /// <inheritdoc cref="SpaceSampler.Request"/>
+    internal void SampleSpace(long clockMs)
+    {
+        Space.Request(clockMs);
         WakeCompactions();
     }
 

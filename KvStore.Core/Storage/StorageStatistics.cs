@@ -1,3 +1,5 @@
+using KvStore.Core.Storage.Compaction;
+
 namespace KvStore.Core.Storage;
 
 /// <summary>Statistics of the engine, for metrics. Totals count since the engine was opened.</summary>
@@ -24,8 +26,13 @@ public sealed record StorageStatistics(
     /// <summary>How many sorted runs a read may have to search: the tables of level 0, and the levels that are not empty.</summary>
     public int ReadAmplification => Levels[0].Tables + Levels.Skip(1).Count(level => level.Tables > 0);
 
-    /// <summary>The bytes of all levels, divided by those of the deepest level with data. 1 if there is no data.</summary>
-    public double SpaceAmplification =>
+    /// <summary>The bytes of all tables, divided by an estimate of the live ones. 1 if there is no data.</summary>
+    public double SpaceAmplification => Space is null ? LevelRatio : 1 / Math.Max(1 - Space.DeadShare, 1.0 / SpaceSampler.Samples);
+
+    internal SpaceEstimate? Space { get; init; }
+
+    /// <summary>Until the tables have been sampled, the deepest level with data counts as live.</summary>
+    private double LevelRatio =>
         Levels.LastOrDefault(level => level.Tables > 0) is { Bytes: > 0 } deepest ? (double)Levels.Sum(level => level.Bytes) / deepest.Bytes : 1;
 }
 

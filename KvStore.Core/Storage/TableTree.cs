@@ -61,8 +61,8 @@ internal sealed class TableTree : IDisposable
     /// <summary>The plans of running merges. Under the lock.</summary>
     public List<CompactionPlan> Running { get; } = [];
 
-    /// <summary>During a full compaction, the tables with lower file numbers are still to be rewritten. Otherwise 0. Any thread.</summary>
-    public ulong RewriteBelow { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    /// <summary>Null unless all tables are being compacted. Any thread.</summary>
+    public FullCompaction? FullCompaction { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>See <see cref="StorageEngine.ReclaimDeadData"/>.</summary>
     public bool ReclaimsDeadData { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -107,6 +107,16 @@ internal sealed class TableTree : IDisposable
         var taken = _newlyDead;
         if (taken.Count > 0) _newlyDead = [];
         return taken;
+    }
+
+    /// <summary>Returns the current version with a reference, which the caller releases.</summary>
+    public TableVersion PinCurrent()
+    {
+        lock (Lock)
+        {
+            Current.AddReference();
+            return Current;
+        }
     }
 
     public PartitionRecord? FindPartition(PartitionId id)

@@ -4,10 +4,11 @@ using KvStore.Core.Node.StateMachine;
 
 namespace KvStore.Core.Node.Gc;
 
-/// <summary>Gives disk space back when it is short.</summary>
+/// <summary>Gives disk space back when it is short, or when much of it is dead.</summary>
 /// <remarks>
 /// Writes are what advances log time, fills memtables and starts compactions. A full disk refuses them, so deleted and
 /// expired records would keep their space for ever. A round therefore takes these three steps itself, a second apart.
+/// A quiet store lacks writes too. There, a <see cref="DeadSpacePolicy"/> decides on each step.
 /// </remarks>
 internal sealed class SpaceReclaimer(NodeContext context, ReplicaMap replicaMap)
 {
@@ -19,12 +20,29 @@ internal sealed class SpaceReclaimer(NodeContext context, ReplicaMap replicaMap)
     /// <summary>Without new deletions, only an expiry can free space. The pause then doubles up to so many times.</summary>
     private const int MaxDoublings = 7;
 
+    private readonly DeadSpacePolicy _policy = new(Math.Min(8 << 20, context.Options.MemTableBytes / 8));
     private readonly Queue<Action> _steps = [];
     private long? _lastRoundNs;
     private ulong _deletions;
     private int _doublings;
 
-    public void Register(NodeServices services) => services.Every(NodeServices.SecondNs, Tick);
+    public void Register(NodeServices services)
+    {
+        var roundNs = context.Options.GcHorizonIntervalMs * 1_000_000L;
+        services.Every(NodeServices.SecondNs, Tick);
+        services.Every(roundNs, ReclaimDeadSpace, delayNs: roundNs / 2);
+    }
+
+    private void ReclaimDeadSpace()
+    {
+        var storage = context.Storage();
+        if (storage.IsCompactingAll) return;
+        var work = storage.LacksSpace ? default : _policy.Next(storage.Space.Estimate);
+        if (work.AdvancesLogTime) AdvanceLogTime();
+        if (work.Flushes) storage.RequestFlush();
+        if (work.Compacts) storage.CompactAll();
+        else storage.SampleSpace(context.Clock.IsAgreed ? context.Clock.WallMs : 0);
+    }
 
     private void Tick()
     {

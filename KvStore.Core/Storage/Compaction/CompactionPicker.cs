@@ -7,7 +7,7 @@ namespace KvStore.Core.Storage.Compaction;
 /// a running job may write.
 /// </summary>
 /// <param name="countBetween">Says how many partitions the node has between two ids.</param>
-internal sealed class CompactionPicker(StorageOptions options, Func<ushort, ushort, int> countBetween, WriteBurst burst)
+internal sealed class CompactionPicker(StorageOptions options, Func<ushort, ushort, int> countBetween, WriteBurst burst, SpaceSampler space)
 {
     private const int LastLevel = TableVersion.LevelCount - 1;
 
@@ -16,6 +16,15 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
 
     /// <summary>The tables of a burst would overflow the usual base level at once, so they skip it for a larger one.</summary>
     private const int BurstBaseFactor = 4;
+
+    /// <summary>Level 0 is not merged into a level that is this many times as large, but into an empty one above it.</summary>
+    private const int MaxMergeRatio = 4 * LevelTargets.QuietMultiplier;
+
+    /// <summary>Records that are gone slow scans down. Each one justifies rewriting this much, even if it frees no space.</summary>
+    private const long BytesPerGoneRecord = 4 << 10;
+
+    /// <summary>A merge of this size needs no justification.</summary>
+    private const long CheapBytes = 256 << 10;
 
     /// <summary>The most urgent merge, or null if there is nothing to do.</summary>
     /// <param name="running">The plans of running jobs.</param>
@@ -33,7 +42,7 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
             .OrderByDescending(entry => entry.Score).ThenBy(entry => entry.Level);
         foreach (var (level, _) in byScore)
         {
-            var plan = level == 0 ? PlanLevel0(version, running, targets.BaseLevel, collected) : PlanLevel(version, running, level);
+            var plan = level == 0 ? PlanLevel0(version, running, TargetOfLevel0(version, targets), collected) : PlanLevel(version, running, level);
             if (plan is not null && (plan.IsMove || plan.InputBytes <= maxBytes)) return plan;
         }
 
@@ -44,13 +53,13 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     /// The next merge of a full compaction, or null at its end. All levels sink into the last, and then its other tables are
     /// rewritten, because they may have expired records. No other merge may be running.
     /// </summary>
-    /// <param name="below">See <see cref="TableTree.RewriteBelow"/>.</param>
-    public CompactionPlan? PickOfAll(TableVersion version, ulong below, long maxBytes)
+    public CompactionPlan? PickOfAll(TableVersion version, FullCompaction full, long maxBytes)
     {
         var baseLevel = new LevelTargets(version, options.BaseLevelBytes).BaseLevel;
-        var merges = Enumerable.Range(0, LastLevel).Where(level => version.Level(level).Length > 0)
-            .Select(level => level == 0 ? PlanLevel0(version, [], baseLevel) : PlanLevel(version, [], level));
-        var rewrites = version.Level(LastLevel).Where(table => table.Info.FileNumber < below && IsFree(table))
+        var merges = Enumerable.Range(0, LastLevel)
+            .Where(level => version.Level(level).Any(table => full.Includes(level, table)))
+            .Select(level => level == 0 ? PlanLevel0(version, [], baseLevel) : PlanLevel(version, [], level, full));
+        var rewrites = version.Level(LastLevel).Where(table => full.Includes(LastLevel, table) && IsFree(table))
             .Select(table => new CompactionPlan(LastLevel, LastLevel, [table], []));
         return merges.Concat(rewrites).FirstOrDefault(plan => plan?.InputBytes <= maxBytes);
     }
@@ -124,8 +133,7 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     /// <param name="collected">The tables of a <see cref="WriteBurst"/>, which are all merged at once.</param>
     private CompactionPlan? PlanLevel0(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int baseLevel, int collected = 0)
     {
-        var target = 1;
-        while (target < baseLevel && version.Level(target).Length == 0) target++;
+        var target = FirstLevelWithData(version, baseLevel);
         var below = version.LevelBytes(target);
         var all = version.Level(0);
         if (all[^1].IsQuarantined) return PlanAway(version, running, all[^1]);
@@ -139,6 +147,21 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
         // Nothing is merged with a corrupt table below. Newer data goes into the empty levels above it.
         while (target > 1 && IsOverCorrupt(version, upper, target)) target--;
         return Complete(version, running, 0, target, upper);
+    }
+
+    /// <summary>The tiny flushes of a quiet store are merged with each other, so that they do not rewrite its data.</summary>
+    private static int TargetOfLevel0(TableVersion version, LevelTargets targets)
+    {
+        var level = FirstLevelWithData(version, targets.BaseLevel);
+        var bytes = version.LevelBytes(0);
+        return level > 1 && bytes < targets[level - 1] && bytes * MaxMergeRatio < version.LevelBytes(level) ? level - 1 : level;
+    }
+
+    private static int FirstLevelWithData(TableVersion version, int deepest)
+    {
+        var level = 1;
+        while (level < deepest && version.Level(level).Length == 0) level++;
+        return level;
     }
 
     private static bool IsOverCorrupt(TableVersion version, TableFile[] upper, int target)
@@ -161,12 +184,13 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     }
 
     /// <summary>Chooses the table whose merge reads the least, compared to the table's size.</summary>
-    private static CompactionPlan? PlanLevel(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int level)
+    private static CompactionPlan? PlanLevel(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int level, FullCompaction? full = null)
     {
         CompactionPlan? best = null;
         var bestCost = double.MaxValue;
         foreach (var table in version.Level(level))
         {
+            if (full?.Includes(level, table) == false) continue;
             if (Complete(version, running, level, level + 1, [table]) is not { } plan) continue;
             var cost = (double)plan.InputBytes / table.Info.Bytes;
             if (cost >= bestCost) continue;
@@ -208,8 +232,17 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
         return version.Level(0).Any(IsToSink) && PlanLevel0(version, running, baseLevel) is { } top && IsWorthwhile(top) ? top : null;
     }
 
-    private static bool IsWorthwhile(CompactionPlan plan) =>
-        plan.Inputs.Sum(table => table.GoneShare * table.Info.Records) > LargestDeadShare * plan.Inputs.Sum(table => table.Info.Records);
+    private bool IsWorthwhile(CompactionPlan plan)
+    {
+        if (CountGone(plan.Inputs) <= LargestDeadShare * plan.Inputs.Sum(table => table.Info.Records)) return false;
+        if (space.Estimate is not { } estimate) return true;
+
+        // A few large values may be outnumbered by tombstones of other keys.
+        var deadBytes = estimate.ReclaimableShare * estimate.TableBytes;
+        return plan.InputBytes <= CheapBytes + (CountGone(plan.Upper) * BytesPerGoneRecord) + (deadBytes / LargestDeadShare);
+    }
+
+    private static double CountGone(IEnumerable<TableFile> tables) => tables.Sum(table => table.GoneShare * table.Info.Records);
 
     private static bool IsOverOthers(TableVersion version, int level, TableFile table)
     {

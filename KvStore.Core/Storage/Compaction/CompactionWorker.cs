@@ -79,7 +79,8 @@ internal sealed class CompactionWorker : IWorkItem
         lock (_lock) _isPosted = false;
         if (_isClosed || _engine.HasFailed) return;
         var hasRead = _shares.ReadNext() || _engine.Prefixes.Step(_stepBytes);
-        if (!Advance(out var pauseNs) && !hasRead) return;
+        var hasAdvanced = Advance(out var pauseNs);
+        if (!_engine.Space.Step() && !hasAdvanced && !hasRead) return;
         if (pauseNs == 0) Wake();
         else Pause(pauseNs);
     }
@@ -195,10 +196,24 @@ internal sealed class CompactionWorker : IWorkItem
         }
 
         // A full compaction takes one merge at a time, because each needs space for its result.
-        if (_tree.RewriteBelow == 0 || _tree.Running.Count > 0) return null;
-        var plan = _engine.LacksSpace ? _picker.PickOfAll(_tree.Current, _tree.RewriteBelow, maxBytes) : null;
-        if (plan is null) _tree.RewriteBelow = 0;
-        return plan is null ? null : plan with { IsOptional = true };
+        return _tree.FullCompaction is { } full && _tree.Running.Count == 0 ? PickOfAll(full, maxBytes) : null;
+    }
+
+    private CompactionPlan? PickOfAll(FullCompaction full, long maxBytes)
+    {
+        // The result of a merge must not make the disk full. It is no larger than its input, or than all live bytes.
+        var fits = _engine.Space.Estimate is { } space && _engine.HasCapacityFor((long)((1 - space.ReclaimableShare) * space.TableBytes));
+        if (!full.IsForFullDisk && !fits) maxBytes = Math.Min(maxBytes, _engine.SpareBytes);
+        full.Follow(_tree.Current);
+        if (full.IsForFullDisk == _engine.LacksSpace && _picker.PickOfAll(_tree.Current, full, maxBytes) is { } plan)
+        {
+            full.TargetLevel = plan.TargetLevel;
+            return plan with { IsOptional = true };
+        }
+
+        _tree.FullCompaction = null;
+        _engine.Space.Repeat();
+        return null;
     }
 
     private void Commit(CompactionJob job)

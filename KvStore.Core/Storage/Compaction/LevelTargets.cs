@@ -6,6 +6,9 @@ namespace KvStore.Core.Storage.Compaction;
 /// </summary>
 internal sealed class LevelTargets
 {
+    /// <summary>While flushes are tiny, each level above the base level may hold this part of the next one.</summary>
+    public const int QuietMultiplier = 16;
+
     private const int LastLevel = TableVersion.LevelCount - 1;
     private const int Multiplier = 10;
 
@@ -24,9 +27,13 @@ internal sealed class LevelTargets
 
         // The last level has no limit.
         _targets[LastLevel] = long.MaxValue;
+
+        // Under load, these levels would only add merges.
+        if (version.LevelBytes(0) * QuietMultiplier >= version.LevelBytes(BaseLevel)) return;
+        for (var level = 1; level < BaseLevel; level++) _targets[level] = version.LevelBytes(level + 1) / QuietMultiplier;
     }
 
-    /// <summary>Level 0 is merged into this level. The levels between are empty, or are being emptied.</summary>
+    /// <summary>Level 0 is merged into this level. The levels between hold only tiny flushes, or are being emptied.</summary>
     public int BaseLevel { get; }
 
     /// <summary>In bytes. Zero for a level that should be empty.</summary>

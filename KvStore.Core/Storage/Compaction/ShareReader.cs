@@ -12,13 +12,7 @@ internal sealed class ShareReader(TableTree tree)
     public bool ReadNext()
     {
         if (tree.Current == _finished) return false;
-        TableVersion version;
-        lock (tree.Lock)
-        {
-            version = tree.Current;
-            version.AddReference();
-        }
-
+        var version = tree.PinCurrent();
         try
         {
             if (version.Tables.FirstOrDefault(table => table.TryClaimShares()) is { } next) next.ReadShares();

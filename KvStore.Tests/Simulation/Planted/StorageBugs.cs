@@ -90,6 +90,11 @@ internal static class StorageBugs
         {
             Story = "TableMoveTests",
         },
+        new("dead-data-counts-records", "dead data is weighed by its bytes",
+            new PlantedEdit("KvStore.Core/Storage/Table/RecordAtOffset.cs", "offset < value.Offset + value.Length", "false"))
+        {
+            Story = "Space_follows_live_bytes_and_not_records",
+        },
         new("tombstone-dropped-early", "a tombstone goes when no replica needs it any more",
             new PlantedEdit(
                 "KvStore.Core/Storage/Compaction/CompactionJob.cs", "return info.IsGone(index, _record.GcHorizon, _record.Applied.TimeMs) && !MayBeBelow(key);",

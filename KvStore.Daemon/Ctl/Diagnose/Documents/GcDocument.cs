@@ -45,7 +45,8 @@ internal static class GcDocument
         return text.Length > 0
             ? text
             : HumanText.Wrap(
-                "Nothing blocks garbage collection. The disk space of deleted and expired records is reclaimed automatically, usually within 30 minutes.");
+                "Nothing blocks garbage collection. A node reclaims the disk space of deleted, overwritten and expired records "
+                + "within hours, if they take a third of its tables and over 8 MiB. Less may stay until later writes.");
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
