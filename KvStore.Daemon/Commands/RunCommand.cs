@@ -83,6 +83,7 @@ internal static class RunCommand
         TombstoneMs = config.TombstoneDays * 24L * 3_600_000,
         MemTableBytes = config.MemTableBytes,
         BlockCacheBytes = config.BlockCacheBytes,
+        FeedBytes = new NodeOptions().FeedBytes / MemoryLimit.Divisor,
         WalRetentionBytes = config.WalRetentionBytes,
         WalSegmentBytes = config.WalSegmentBytes,
         MaxGroupUncommittedBytes = config.MaxPartitionUncommittedBytes,

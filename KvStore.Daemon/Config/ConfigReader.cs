@@ -1,3 +1,5 @@
+using KvStore.Daemon.Notation;
+
 namespace KvStore.Daemon.Config;
 
 /// <summary>Gathers the text of every setting from its sources, the later over the earlier, and refuses what it does not know.</summary>
@@ -22,6 +24,7 @@ internal sealed class ConfigReader
 
         foreach (var (name, value) in sources.Environment.OrderBy(v => v.Key, StringComparer.Ordinal)) reader.ReadVariable(name, value, name);
         foreach (var (flag, value) in sources.Flags) reader.ReadFlag(flag, value);
+        if (sources.MemoryDivisor > 1) reader.ShrinkDefaults(sources.MemoryDivisor);
         return reader;
     }
 
@@ -104,5 +107,20 @@ internal sealed class ConfigReader
         var nearest = NearestName.Of(shown);
         throw new ConfigException(
             $"unknown key {shown} in {place}; did you mean {nearest.Key}?{(shown.Contains('.') ? "" : $" It belongs below the line [{nearest.Section}]")}");
+    }
+
+    private void ShrinkDefaults(int divisor)
+    {
+        Shrink(Settings.MemTable);
+        Shrink(Settings.BlockCache);
+
+        // The limit of the node must stay above that of one partition.
+        if (this[Settings.UncommittedPerPartition].Origin == ConfigValue.DefaultOrigin) Shrink(Settings.Uncommitted);
+
+        void Shrink(Setting setting)
+        {
+            if (this[setting] is not { Origin: ConfigValue.DefaultOrigin } value) return;
+            _values[setting.Key] = value with { Text = SizeText.Format(ConfigValues.Bytes(value, 0, long.MaxValue) / divisor) };
+        }
     }
 }

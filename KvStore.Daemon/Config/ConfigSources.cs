@@ -21,6 +21,9 @@ public sealed record ConfigSources
     /// <summary>The addresses of a host's name; throws <see cref="System.Net.Sockets.SocketException"/> if it has none.</summary>
     public Func<string, System.Net.IPAddress[]> Resolve { get; init; } = System.Net.Dns.GetHostAddresses;
 
+    /// <summary>The defaults of the memory budgets are divided by this.</summary>
+    internal int MemoryDivisor { get; init; } = MemoryLimit.Divisor;
+
     /// <summary>The environment of this process.</summary>
     public static IReadOnlyDictionary<string, string> ProcessEnvironment()
     {

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Config;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Framing;
@@ -22,7 +23,7 @@ internal sealed class LargeFrames(IScheduler scheduler, FairShares? memory = nul
 
     /// <summary>The waiting frames of each host. The hosts are served round-robin, in this order.</summary>
     private readonly OrderedDictionary<ulong, List<Reservation>> _waiting = [];
-    private readonly FairShares _memory = memory ?? new FairShares(MemoryBytes);
+    private readonly FairShares _memory = memory ?? new FairShares(MemoryBytes / MemoryLimit.Divisor);
 
     /// <summary>Smaller frames are handled on the event loop, which costs less than a tenth of a millisecond.</summary>
     public static bool IsLarge(long claim) => claim is > Limits.LargeFrameBytes and <= Limits.FrameBytes;

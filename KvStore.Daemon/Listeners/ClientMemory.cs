@@ -12,7 +12,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
     /// <summary>Connections draw on the pool in steps of this size, so most requests do not touch it.</summary>
     public const long StepBytes = 16 << 10;
 
-    private const long SharedBytes = 256L << 20;
+    public const long SharedBytes = 256L << 20;
 
     /// <summary>The allowances of all connections together.</summary>
     private const long OwnBytes = 128L << 20;

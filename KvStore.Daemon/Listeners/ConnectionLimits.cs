@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Config;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 
@@ -37,7 +38,7 @@ internal sealed class ConnectionLimits : IDisposable
 
     public HandshakeLimits Handshakes { get; }
 
-    public ClientMemory Memory { get; } = new();
+    public ClientMemory Memory { get; } = new(ClientMemory.SharedBytes / MemoryLimit.Divisor);
 
     /// <summary>The number of clients since the start.</summary>
     public long Admitted => Volatile.Read(ref _admitted);
