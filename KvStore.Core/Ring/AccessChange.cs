@@ -13,7 +13,7 @@ internal static class AccessChange
     /// <summary>
     /// An open cluster becomes secured when it gets the anonymous token. Clients without a token then work as before, until that token is revoked.
     /// </summary>
-    public static ChangeResult Admit(Topology topology, AccessToken token, ReadOnlySpan<byte> before)
+    public static ChangeResult Admit(Topology topology, AccessToken token, ReadOnlySpan<byte> before, ulong nowMs)
     {
         if (topology.Tokens is null && token.Name != AccessToken.Anybody)
             throw new ChangeRefusedException(
@@ -27,6 +27,8 @@ internal static class AccessChange
         var stored = Find(topology, token.Name);
         if (stored is not null) token = token.WithRightsOf(stored);
         CheckRights(topology, token);
+        if (token.EndsMs != 0 && topology.Level.Number >= FeatureLevel.TokenLifetimes)
+            token = token with { IssuedMs = stored?.EndsMs == token.EndsMs ? stored.IssuedMs : nowMs };
 
         // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
         if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody)

@@ -28,7 +28,7 @@ public static class Change
         ChangeRequest.Return back => AbsenceChange.Return(topology, back.Nodes, view),
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
-        ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span),
+        ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span, view.NowMs),
         ChangeRequest.UpdateToken update => AccessChange.Update(topology, update.Seen, update.Wanted),
         ChangeRequest.Revoke revoke => AccessChange.Revoke(topology, revoke.Token),
         ChangeRequest.ChangeSecrets change => AccessChange.ChangeSecrets(topology, change, view),

@@ -169,7 +169,9 @@ internal static class MetricTable
             s => s.Storage?.WriteAmplification),
         Gauge("kvd_read_amplification", "Sorted runs that a read may have to search: tables of level 0, and levels that are not empty.",
             s => s.Storage?.ReadAmplification),
-        Gauge("kvd_space_amplification", "Bytes of all levels divided by those of the deepest level with data.", s => s.Storage?.SpaceAmplification),
+        Gauge("kvd_space_amplification", "Bytes of all tables divided by the live ones, as sampled every ten minutes; at most 128.",
+            s => s.Storage?.SpaceAmplification),
+        Gauge("kvd_managed_heap_bytes", "Objects on the managed heap after the last garbage collection.", _ => ManagedHeapBytes()),
         Gauge("kvd_block_cache_bytes", "Memory of cached blocks.", s => s.Storage?.CacheBytes),
         Counter("kvd_block_cache_hits_total", "Blocks found in the cache.", s => s.Totals.SumOfStorage(e => e.CacheHits)),
         Counter("kvd_block_cache_misses_total", "Blocks read from files.", s => s.Totals.SumOfStorage(e => e.CacheMisses)),
@@ -180,6 +182,8 @@ internal static class MetricTable
             s => (int?)s.Storage?.Pressure),
         Counter("kvd_write_stall_seconds_total", "Time that writes were stalled because flush or compaction was behind, summed over all writes.",
             s => s.Totals.Sum(c => c.WriteStallNs) / 1e9),
+        ExpiryGauge("kvd_credential_expiry_timestamp_seconds", "When a token or an operator's certificate expires.", expiry => expiry.EndsMs / 1e3),
+        ExpiryGauge("kvd_credential_expiring", "1 if a token in use or a certificate expires soon, or has expired.", expiry => OneIf(expiry.Warns)),
     ];
 
     private static IEnumerable<Series> SurvivedLosses(ClusterHealth cluster)
@@ -201,6 +205,16 @@ internal static class MetricTable
 
     private static Func<NodeSample, IEnumerable<Series>> PerLevel(Func<LevelStatistics, double> read) =>
         s => s.Storage?.Levels.Select((level, number) => new Series(read(level), number.ToString(CultureInfo.InvariantCulture))) ?? [];
+
+    private static long ManagedHeapBytes()
+    {
+        var last = GC.GetGCMemoryInfo();
+        return last.HeapSizeBytes - last.FragmentedBytes;
+    }
+
+    private static SampledMetric ExpiryGauge(string name, string help, Func<Expiry, double> read) =>
+        Gauge(name, help, ["kind", "name"],
+            s => s.Expiries.Select(expiry => new Series(read(expiry), expiry.IsToken ? "token" : "certificate", expiry.Name)));
 
     private static SampledMetric TokenCounter(string name, string help, Func<TokenCounts, long> read) =>
         new(name, help, IsCounter: true, ["token"], s => s.Tokens.Select(token => new Series(read(token), token.Label)))

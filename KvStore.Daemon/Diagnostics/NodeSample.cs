@@ -51,6 +51,8 @@ public sealed record NodeSample
 
     internal IReadOnlyList<TokenCounts> Tokens { get; init; } = [];
 
+    internal IReadOnlyList<Expiry> Expiries { get; init; } = [];
+
     internal BackupReport Backup { get; init; } = BackupReport.None;
 
     /// <summary>Samples a running node. <see cref="Totals"/> covers only this node.</summary>

@@ -26,6 +26,11 @@ internal static class HostStatus
         };
         if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
         var backup = host.Backups.ReadFresh();
-        return report with { Backup = backup.Report, NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0) };
+        return report with
+        {
+            Backup = backup.Report,
+            NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0),
+            Expiries = host.Expiries.WarningsOn(config.NodeName, (long)host.TimeMs),
+        };
     }
 }

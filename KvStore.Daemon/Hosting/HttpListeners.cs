@@ -6,6 +6,7 @@ using KvStore.Daemon.Etcd;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using Microsoft.Extensions.Logging;
 
@@ -60,6 +61,8 @@ internal sealed class HttpListeners : IDisposable
         void Listen(Setting setting, HostPort written, IPEndPoint on, HttpService service) => _acceptors.Add(
             Binding.Listen(written, on, setting, address => new HttpAcceptor(address, service, _certificates.Current, limits, scheduler, loops, log)));
     }
+
+    public IEnumerable<Expiry> Expiries => _certificates?.Expiries ?? [];
 
     public void EndWaiters() => _etcd?.Waiters.End();
 

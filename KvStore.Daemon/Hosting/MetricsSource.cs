@@ -20,6 +20,7 @@ internal static class MetricsSource
             FramesSent = host.FramesSent,
             AccessRefusals = host.AccessRefusals,
             Tokens = [.. host.Activity.Counts],
+            Expiries = host.Expiries.All,
             Backup = backup.Report,
             NewestSnapshot = backup.SnapshotMs is { } beganMs ? DateTime.UnixEpoch.AddMilliseconds(beganMs) : null,
         };

@@ -17,6 +17,7 @@ using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Membership;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Peers;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -132,6 +133,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public ulong TopologyVersion => Lifecycle.TopologyVersion;
 
     public ulong TimeMs => _time.NowMs;
+
+    internal ExpiryMonitor Expiries { get; } = new();
 
     public PeerLinks? Links => Lifecycle.AwaitsAdmission ? null : _runner.Links;
 
@@ -355,9 +358,18 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private void Tick()
     {
         Activity.Sampler.Tick();
+        CheckExpiries();
         if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TimeMs);
         Backups.Tick();
         if (Node is { } node) node.Coordinator.Health.Backup = Backups.Read().Report;
+    }
+
+    private void CheckExpiries()
+    {
+        if (Cluster is not { } cluster || _limits is not { } limits || TimeMs == 0) return;
+        var tokens = (cluster.Topology.Tokens ?? []).Where(token => token.EndsMs != 0).Select(Expiry.Of);
+        var connected = new Lazy<HashSet<string>>(() => [.. limits.UsesOf(cluster).Select(use => use.Name)]);
+        Expiries.Update(tokens.Concat(_listeners?.Expiries ?? []), Activity.RequestsOf, name => connected.Value.Contains(name), (long)TimeMs);
     }
 
     /// <summary>The cluster's clock dates the files, so this host's may be wrong.</summary>

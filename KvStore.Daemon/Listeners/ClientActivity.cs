@@ -23,6 +23,9 @@ internal sealed class ClientActivity(IClock clock)
 
     public IEnumerable<TokenCounts> Counts => _tokens.Values.Concat([_anonymous, _operators, _others]).Where(counts => counts.Requests > 0);
 
+    /// <summary>Counts the requests that a token may have made. The tokens without a label share one count.</summary>
+    public long RequestsOf(string token) => _tokens.GetValueOrDefault(token)?.Requests ?? (Volatile.Read(ref _labels) == MaxTokens ? _others.Requests : 0);
+
     /// <summary>Notes a request of the binary protocol, which may be malformed.</summary>
     public void OnRequest(Author client, FrameType type, ReadOnlySpan<byte> body)
     {

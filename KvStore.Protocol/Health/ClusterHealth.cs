@@ -157,6 +157,8 @@ public sealed class ClusterHealth
         from warning in member.Status?.Usage.Warnings ?? []
         select warning with { What = $"{member.Member.Name} {warning.What}" };
 
+    internal IEnumerable<ExpiryWarning> Expiries => Members.SelectMany(member => member.Status?.Expiries ?? []).Distinct();
+
     /// <summary>Whether TTLs expire late, so that locks and sessions outlive them. Durability is not affected.</summary>
     public bool ExpiresLate => _expiryDelay.Length > 0;
 

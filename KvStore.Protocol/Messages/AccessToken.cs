@@ -60,6 +60,9 @@ public sealed record AccessToken(string Name, AccessRole Role)
     /// <summary>When the token expires, in cluster time: milliseconds since the Unix epoch. 0 = never.</summary>
     public ulong EndsMs { get; init; }
 
+    /// <summary>When <see cref="EndsMs"/> was set, or 0 if that is unknown. Only the topology has it.</summary>
+    internal ulong IssuedMs { get; init; }
+
     /// <summary>Both hashes. The value changes with each change of a secret.</summary>
     public ReadOnlyMemory<byte> Secrets => (byte[])[.. Hash.Span, .. NextHash.Span];
 
@@ -112,11 +115,12 @@ public sealed record AccessToken(string Name, AccessRole Role)
     internal static void EncodeWhole(ref WireWriter element, AccessToken token)
     {
         token.Encode(ref element);
-        token.EncodeReadPrefixes(ref element);
+        if (token.ReadPrefixes.Count > 0 || token.IssuedMs != 0) EncodePrefixes(ref element, token.ReadPrefixes);
+        if (token.IssuedMs != 0) element.UInt64(token.IssuedMs);
     }
 
     internal static AccessToken DecodeWhole(ref WireReader element) =>
-        Decode(ref element).WithReadPrefixesFrom(ref element);
+        Decode(ref element).WithReadPrefixesFrom(ref element) with { IssuedMs = element.Remaining == 0 ? 0 : element.ReadUInt64() };
 
     /// <summary>
     /// Writes an element of a list that release 0.2 must be able to read. That release refuses the role Backup. So the

@@ -54,6 +54,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings updates of tokens, and <see cref="AccessToken.ReadPrefixes"/>.</summary>
     internal const byte EditableRights = 5;
 
+    /// <summary>The level that brings <see cref="AccessToken.IssuedMs"/>.</summary>
+    internal const byte TokenLifetimes = 5;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

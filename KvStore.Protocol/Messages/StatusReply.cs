@@ -59,7 +59,8 @@ public enum NodeState : byte
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
 /// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
-/// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas
+/// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas,
+/// u8 1 = it is overloaded, list of <see cref="ExpiryWarning"/>
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -200,6 +201,9 @@ public sealed partial record StatusReply
     /// <summary>Whether it keeps refusing writes, because they would wait too long.</summary>
     internal bool IsOverloaded { get; init; }
 
+    /// <summary>The tokens in use and the certificates that expire soon, or have expired.</summary>
+    internal IReadOnlyList<ExpiryWarning> Expiries { get; init; } = [];
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -261,6 +265,7 @@ public sealed partial record StatusReply
         writer.String(ConfiguredZone);
         writer.UInt32(StaleReplicas);
         writer.Bool(IsOverloaded);
+        writer.List(Expiries, ExpiryWarning.Encode);
         writer.Complete();
     }
 
@@ -325,6 +330,7 @@ public sealed partial record StatusReply
             ConfiguredZone = reader.ReadString(),
             StaleReplicas = reader.ReadUInt32(),
             IsOverloaded = reader.ReadBool(),
+            Expiries = reader.ReadList(ExpiryWarning.Decode, ExpiryWarning.MaxCount),
         };
     }
 }

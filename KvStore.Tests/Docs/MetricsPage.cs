@@ -46,6 +46,7 @@ internal static partial class MetricsPage
         {
             Peers = [new PeerLag("n2", 0, 0, 0, IsUp: true)],
             Tokens = [new("shop")],
+            Expiries = [new(IsToken: true, "shop", 0, 1)],
             Cluster = HealthSamples.Electing,
             PartitionsByRole = new Dictionary<string, int> { ["primary"] = 1 },
             NewestSnapshot = DateTime.UnixEpoch,

@@ -340,3 +340,18 @@ tests:
             exp_annotations:
               summary: kvd does not re-replicate the data of dead nodes
               action: "When the maintenance has ended, run 'sudo kvctl op resume'."
+
+  - interval: 1m
+    input_series:
+      - series: kvd_credential_expiring{job="kvd", instance="a", kind="token", name="shop"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvdCredentialExpires
+      - eval_time: 15m
+        alertname: KvdCredentialExpires
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd, kind: token, name: shop }
+            exp_annotations:
+              summary: The token shop of kvd expires soon, or has expired
+              action: "'sudo kvctl doctor' names the date, and says what to do."

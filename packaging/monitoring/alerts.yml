@@ -169,3 +169,12 @@ groups:
         annotations:
           summary: "Restore points on {{ $labels.instance }} are missing or cannot be used"
           action: "'sudo kvctl cluster status' names the problem, and says what to do."
+
+      - alert: KvdCredentialExpires
+        expr: max by (job, kind, name) (kvd_credential_expiring) > 0
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.job }} expires soon, or has expired"
+          action: "'sudo kvctl doctor' names the date, and says what to do."

@@ -37,10 +37,7 @@ internal sealed class TokenCreateCommand : AdminCommand
         var token = _rights.ApplyTo(unlimited, parse);
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
-        if (parse.GetValue(_expires) is not null && client.ClusterTimeMs == 0)
-            throw new KvException(KvError.Unavailable, "the node does not know the cluster time yet", Outcome.NotApplied) { Advice = "try again in a moment" };
-        if (parse.GetValue(_expires) is { } life)
-            token = token with { EndsMs = client.ClusterTimeMs + (ulong)life.TotalMilliseconds };
+        if (parse.GetValue(_expires) is { } lifetime) token = token with { EndsMs = TokenLine.EndOf(lifetime, client) };
         if (token.ReadPrefixes.Count > 0)
             await RightsOptions.RequireSupportAsync(client, "read prefixes", context.Interrupted);
         if (known.Tokens.FirstOrDefault(other => other.Name == name) is { } existing)

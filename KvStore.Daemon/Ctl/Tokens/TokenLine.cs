@@ -41,6 +41,12 @@ internal static class TokenLine
         return Of(client, topology, token.Name, secret);
     }
 
+    /// <summary>Returns the cluster time at which a lifetime ends that begins now.</summary>
+    /// <exception cref="KvException">The node does not know that time.</exception>
+    public static ulong EndOf(TimeSpan lifetime, KvClient client) => client.ClusterTimeMs is not 0 and var nowMs
+        ? nowMs + (ulong)lifetime.TotalMilliseconds
+        : throw new KvException(KvError.Unavailable, "the node does not know the cluster time yet", Outcome.NotApplied) { Advice = "try again in a moment" };
+
     public static string Of(KvClient client, TopologyReply topology, string token, byte[] secret) =>
         new ConnectionString(token, [.. topology.Members.Select(member => member.Address)], new Credentials(client.Credentials!.Cluster, secret)).Reveal();
 

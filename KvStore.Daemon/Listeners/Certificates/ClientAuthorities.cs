@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Reporting;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Listeners.Certificates;
@@ -28,6 +29,8 @@ internal sealed class ClientAuthorities
         _text = CertificateFiles.TextOf(Settings.TlsClientCaFile, path);
         _authorities = CertificateFiles.AuthoritiesIn(_text, path);
     }
+
+    public Expiry Expiry => Expiry.Of(Settings.TlsClientCaFile.Key, _authorities);
 
     /// <summary>May block. One call at a time.</summary>
     public void Refresh() => _problems.Try(() =>

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Reporting;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Listeners.Certificates;
@@ -24,6 +25,8 @@ internal sealed class OperatorCertificate : ICertificateSource
     }
 
     public TimeSpan RefreshInterval => TimeSpan.FromSeconds(1);
+
+    public Expiry Expiry => Expiry.Of(Settings.TlsCertFile.Key, _context.IntermediateCertificates.Prepend(_context.TargetCertificate));
 
     public SslStreamCertificateContext Current() => _context;
 

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using Microsoft.Extensions.Logging;
 
@@ -35,6 +36,9 @@ internal sealed class ServerCertificates : IDisposable
 
     /// <summary>Null unless the etcd listener takes client certificates.</summary>
     public ClientAuthorities? Clients { get; }
+
+    /// <summary>Those of the operator's files. A node renews an issued certificate itself.</summary>
+    public IEnumerable<Expiry> Expiries => new[] { (_source as OperatorCertificate)?.Expiry, Clients?.Expiry }.OfType<Expiry>();
 
     /// <summary>Returns the certificate for one handshake. Any thread.</summary>
     public SslStreamCertificateContext Current() => _source.Current();

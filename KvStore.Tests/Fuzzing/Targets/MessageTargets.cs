@@ -47,7 +47,7 @@ internal static class MessageTargets
         ["TopologyChanged"] = [$"{nameof(TopologyChanged)}.{nameof(TopologyChanged.Decode)}"],
         ["StatusReply"] =
             ["StatusReply.Decode", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode", "UsageReport.Decode",
-                "BackupReport.Decode", "PartitionSize.Decode", "RebuildNote.Decode", "CopyReport.Decode"],
+                "BackupReport.Decode", "PartitionSize.Decode", "RebuildNote.Decode", "CopyReport.Decode", "ExpiryWarning.Decode"],
         ["Explain"] = [$"{nameof(ExplainRequest)}.{nameof(ExplainRequest.Decode)}"],
         ["Drain"] = [$"{nameof(DrainRequest)}.{nameof(DrainRequest.Decode)}"],
         ["DrainReply"] = [$"{nameof(DrainReply)}.{nameof(DrainReply.Decode)}"],

@@ -171,7 +171,7 @@ _kvctl() {
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token update') words='--role --prefix --read-prefix --no-read-prefix --all-keys --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token rotate') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token rotate') words='--expires --finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token revoke') words='--if-present --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'top') words='--by --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

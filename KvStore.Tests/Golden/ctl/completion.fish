@@ -366,6 +366,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcomm
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from update' -l read-prefix -x -a '(__kvctl_ask keys)' -d 'beside --prefix: also let it read keys with this prefix; may be repeated'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from update' -l no-read-prefix -d 'remove all read prefixes'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from update' -l all-keys -d 'remove all prefixes, so that the role applies to every key'
+complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l expires -x -d 'expire the token after this duration, instead of at its present date'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l finish -d 'retire the old secret, once all clients have the new connection string'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l force -d 'with --finish: proceed even if clients still use the old secret; without --finish: reissue the new connection string if you lost it'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from revoke' -l if-present -d 'succeed without a change if there is no such token'

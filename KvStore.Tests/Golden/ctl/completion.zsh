@@ -1091,6 +1091,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token rotate') offers=(
+            '--expires:expire the token after this duration, instead of at its present date'
             '--finish:retire the old secret, once all clients have the new connection string'
             '--force:with --finish\: proceed even if clients still use the old secret; without --finish\: reissue the new connection string if you lost it'
             '--help:show help'

@@ -54,6 +54,7 @@ internal static class RandomStatus
         ConfiguredZone = Text(r),
         StaleReplicas = U16(r),
         IsOverloaded = U16(r) % 2 == 0,
+        Expiries = [new ExpiryWarning($"what {U16(r)}", $"advice {U16(r)}")],
         FreeBytes = U64(r),
         ReserveBytes = U64(r),
         Differing = RandomList(r, 3, U16),

@@ -15,7 +15,7 @@ internal static class Diagnosis
 {
     private const uint SlowSyncUs = 10_000;
     private const int LargeSkewMs = 500;
-    private const long MinMemoryBytes = 1_800_000_000;
+    private const long MinMemoryBytes = MemoryLimit.UsualBytes;
     private const long MinFiles = 65_536;
     private const long MuchSwapBytes = 16 << 20;
 
@@ -31,6 +31,7 @@ internal static class Diagnosis
             yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
         if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
         foreach (var finding in OfBackups(cluster, now)) yield return finding;
+        foreach (var expiry in cluster.Expiries) yield return new(expiry.What, expiry.Advice);
         foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
         foreach (var member in cluster.Members.Where(member => member.Findings.Contains(MemberHealth.SlowerDisk)))
             yield return new($"{member.Member.Name} {MemberHealth.SlowerDisk.What}", MemberHealth.SlowerDisk.Advice);

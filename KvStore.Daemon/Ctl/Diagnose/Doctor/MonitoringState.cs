@@ -26,6 +26,7 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
         var isLate = snapshotAge is { } most && (age is null || age > most);
         var sentence = isLate ? $"{cluster.Sentence}; {SnapshotAge.Describe(age)}" : cluster.Sentence;
         var problems = BackupProblem.Of(cluster).Select(problem => problem.What).ToList();
+        problems.AddRange(cluster.Expiries.Select(expiry => expiry.What));
         if (cluster.Topology.IsPaused) problems.Add(StatusDocument.Paused);
         if (isLate || problems.Count > 0 || cluster.ExpiresLate) code = Math.Max(code, Warning);
         return new(code, string.Join(". ", problems.Prepend(sentence)), PerformanceDataOf(cluster, age, snapshotAge));
