@@ -50,9 +50,9 @@ internal sealed class SizesOnlyTests
 
     /// <summary>Without its primary, a request is encoded again: for another replica, or for each of its keys.</summary>
     [Test]
-    public void No_value_is_read_while_the_primary_is_missing([Values(1, 2)] int count)
+    public void No_value_is_read_while_the_primary_is_missing([Values(1, 2)] int count, [Range(1, 6)] int seed)
     {
-        using var cluster = Start(nodes: 4);
+        using var cluster = Start(nodes: 4, (ulong)seed);
         Put(cluster, "large", 300_000);
         cluster.World.RunFor(1_000_000_000);
         var partition = cluster.PartitionOf("large");
@@ -65,7 +65,7 @@ internal sealed class SizesOnlyTests
         results.Select(result => (Summary(result), result.Achieved)).ShouldBe(Enumerable.Repeat(((true, 300_000u, 0), ReadConsistency.Nearest), count));
     }
 
-    private static SimCluster Start(int nodes) => new SimCluster(1, nodes, 16, s_options).Led();
+    private static SimCluster Start(int nodes, ulong seed = 1) => new SimCluster(seed, nodes, 16, s_options).Led();
 
     private static (bool Found, uint OmittedBytes, int ValueBytes) Summary(ReadResult result) => (result.Found, result.OmittedBytes, result.Value.Length);
 

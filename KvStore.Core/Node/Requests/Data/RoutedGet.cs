@@ -32,6 +32,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     private readonly byte[]? _group;
 
     private volatile bool _hasMetCorruption;
+    private long? _firstUnavailableNs;
 
     public RoutedGet(Coordinator coordinator, in RequestContext context, PartitionId partition, in GetRequestView view)
         : base(coordinator, context, FrameType.Get, view.Encoded, partition)
@@ -122,7 +123,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     public void Reply(ulong requestId, in Answer answer)
     {
         var error = answer.Type == FrameType.Error ? answer.Error.Code : KvError.None;
-        if (error == KvError.NotLeader || IsRefusedByOldNode(answer)) Coordinator.Park(this);
+        if (error == KvError.NotLeader || IsRefusedByOldNode(answer) || MayAskAnotherReplica(error)) Coordinator.Park(this);
         else End(answer, error, Outcome.None);
     }
 
@@ -171,6 +172,10 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             else AwaitCapacity(bytes, next);
         }));
     }
+
+    /// <summary>The chosen replica may have failed together with the leader. This node notices that within moments.</summary>
+    private bool MayAskAnotherReplica(KvError error) =>
+        error == KvError.Unavailable && !Coordinator.HasWaitedLong(_firstUnavailableNs ??= Coordinator.ThisNode.NowNs);
 
     /// <summary>Up to release 0.2, a node that is not the primary refuses each key of a group, and not the request.</summary>
     private bool IsRefusedByOldNode(in Answer answer) =>
