@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Scrub;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Tests.Node;
@@ -68,6 +69,7 @@ internal sealed class SmallFileWork : FaultWork
         var clock = new ClockFile(KernelId: 3, OffsetMs: 4);
         clock.Write(Disk, Directory);
         ClockFile.Read(Disk, Directory).ShouldBe(clock);
+        ScrubTimes.Open(Disk, Directory).Find(default, nowMs: 0).ShouldBeNull();
         new StartsFile(KnownStarts.Empty, Witness: Peer).Write(Disk, Directory);
         StartsFile.Read(Disk, Directory, _notes).Witness.ShouldBe(Peer);
     }
@@ -78,6 +80,8 @@ internal sealed class SmallFileWork : FaultWork
         marks.TryAdmit(Peer, boot: 1, new Lsn(100), out _).ShouldBeTrue();
         marks.Save();
         _remembersPeer = _notes.Warnings.Count == 0;
+        marks.Advance(Peer, boot: 1, new Lsn(101));
+        marks.Save(mayOverwrite: true);
     }
 
     private void StartOnFullDisk()
