@@ -277,13 +277,12 @@ public sealed class StorageEngine : IDisposable
     public void RequestFlush(PartitionId? partition = null) => _flush.Request(partition);
 
     /// <summary>
-    /// Asks for a flush of the partitions in which something was deleted, may expire, or may be dropped since the last one. Compaction drops only what
-    /// the manifest lets go. Any thread.
+    /// Asks for a flush if something was deleted, may expire, or may be dropped since the last one. Compaction drops only what the manifest
+    /// lets go. All partitions are flushed, because each piece of a large memtable would cost a merge with the level below. Any thread.
     /// </summary>
     public void RequestFlushOfPerishable()
     {
-        foreach (var store in Partitions)
-            if (store.HasPerishableInMemory) _flush.Request(store.Id);
+        if (Partitions.Any(store => store.HasPerishableInMemory)) RequestFlush();
     }
 
     /// <summary>Writes everything that is applied to tables, on this thread, and returns when it is durable.</summary>

@@ -197,6 +197,7 @@ internal sealed class TableTree : IDisposable
         {
             try
             {
+                _cache.OnDeleted(table.Info);
                 table.Retire();
             }
             catch (DiskException)

@@ -65,6 +65,34 @@ internal sealed class QuietClusterTests
     }
 
     [Test]
+    public void The_block_cache_follows_the_tables()
+    {
+        using var cluster = new SimCluster(1, 3, 16, Options with { BlockCacheBytes = 128 << 20 }).Led();
+        for (var round = 0; round < 4; round++)
+        {
+            FillLarge(cluster);
+            for (var n = 0; n < LargeValues; n++) cluster.Await(cluster.Get(1, $"large/{n}")).Value.ShouldNotBeNull();
+        }
+
+        // Only the primary has read each value.
+        cluster.Running.Sum(node => node.Storage.ReadStatistics().CacheBytes)
+            .ShouldBeInRange(LargeValues * LargeBytes, LargeValues * LargeBytes * 3 / 2);
+    }
+
+    [Test]
+    public void One_expiring_key_flushes_all_partitions_at_once()
+    {
+        using var cluster = new SimCluster(1, 3, 16, Options).Led(5 * Second);
+        for (var n = 0; n < 100; n++) Put(cluster, $"lasting/{n}", 10);
+        var applied = cluster[1].Storage.Partitions.Select(store => (Store: store, store.Applied.Index)).ToList();
+
+        Put(cluster, "session", 1, ttlMs: 500);
+        cluster.World.RunFor(2 * Second);
+
+        applied.ShouldAllBe(partition => partition.Store.Durable.Index >= partition.Index);
+    }
+
+    [Test]
     public void Restarts_neither_delay_nor_repeat_scrubs()
     {
         using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { ScrubIntervalMs = 60_000 }).Led(62 * Second);

@@ -12,8 +12,13 @@ internal sealed unsafe class BlockCache : IDisposable
     private const long SmallestShardBytes = 4 << 20;
     private const int MaxShards = 16;
 
+    /// <summary>A purge visits every block. So it waits until the deleted tables have this part of the cached bytes.</summary>
+    private const int PurgeDivisor = 32;
+
     private readonly CacheShard[] _shards;
     private readonly bool _poison;
+    private readonly HashSet<ulong> _deletedTables = [];
+    private long _deletedBytes;
     private long _keptBytes;
 
     public BlockCache(long capacityBytes, bool poison)
@@ -97,6 +102,20 @@ internal sealed unsafe class BlockCache : IDisposable
     {
         if (_poison) CachedBlock.Content(block).Fill(Poison);
         NativeMemory.Free(block);
+    }
+
+    /// <summary>Purges the blocks of deleted tables. They would otherwise fill the whole budget, even in a tiny store.</summary>
+    public void OnDeleted(TableInfo table)
+    {
+        lock (_deletedTables)
+        {
+            _deletedTables.Add(table.FileNumber);
+            _deletedBytes += table.Bytes;
+            if (_deletedBytes < UsedBytes / PurgeDivisor) return;
+            foreach (var shard in _shards) shard.Purge(_deletedTables);
+            _deletedTables.Clear();
+            _deletedBytes = 0;
+        }
     }
 
     /// <summary>Frees all blocks that no reader holds.</summary>

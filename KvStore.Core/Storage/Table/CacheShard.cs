@@ -131,6 +131,29 @@ internal sealed unsafe class CacheShard
         }
     }
 
+    /// <summary>Frees the blocks of some tables. A block in use stays until its eviction.</summary>
+    public void Purge(HashSet<ulong> fileNumbers)
+    {
+        lock (_lock)
+        {
+            _small = Purge(_small, fileNumbers);
+            _main = Purge(_main, fileNumbers);
+        }
+    }
+
+    private Queue Purge(Queue queue, HashSet<ulong> fileNumbers)
+    {
+        Queue kept = default;
+        while (!queue.IsEmpty)
+        {
+            var block = queue.Take();
+            if (fileNumbers.Contains(block->FileNumber) && Volatile.Read(ref block->References) == 0) Drop(block);
+            else kept.Add(block);
+        }
+
+        return kept;
+    }
+
     private void DropOrLeave(CachedBlock* block)
     {
         if (Volatile.Read(ref block->References) == 0) Drop(block);
