@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Tidy;
 
-/// <summary>The dependency direction of docs/explanation/architecture.md, read from the project files and the names that the source uses.</summary>
+/// <summary>The dependency direction of docs/internals/layers.md, read from the project files and the names that the source uses.</summary>
 public sealed partial class LayeringTests
 {
     private static readonly Dictionary<string, string[]> ProjectsSeen = new()

@@ -50,6 +50,10 @@ internal static class Diagnosis
 
     public static IEnumerable<DoctorFinding> Of(TokensReply access)
     {
+        if (!access.IsSecured)
+            yield return new(
+                "The cluster is open: any client that reaches a node can write without a token or TLS",
+                "See 'Secure an open cluster' in docs/how-to/secure.md.");
         if (access.Tokens.FirstOrDefault(token => token.Name == AccessToken.Anybody) is { Role: AccessRole.Write })
             yield return new(
                 "Any client that reaches a node can write without a token",

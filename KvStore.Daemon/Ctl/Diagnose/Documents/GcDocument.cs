@@ -46,7 +46,8 @@ internal static class GcDocument
             ? text
             : HumanText.Wrap(
                 "Nothing blocks garbage collection. A node reclaims the disk space of deleted, overwritten and expired records "
-                + "within hours, if they take a third of its tables and over 8 MiB. Less may stay until later writes.");
+                + "within hours, if they take a third of its tables and over 8 MiB. Less may stay until later writes. "
+                + "The compaction waits while its result would not fit on the disk.");
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
