@@ -396,7 +396,9 @@ public sealed class KvNode : IPeerListener, IDisposable
             Changes = new WorkerPool(seams.Scheduler, "changes", threads: 1),
             LogReads = new WorkerPool(seams.Scheduler, "log-reads", threads: 1),
             Transport = seams.Transport,
-            Fragments = new FragmentSender(seams.Transport, seams.Clock, identity.Starts << 32, options.MaxAppendBytes),
+            Fragments = new FragmentSender(
+                seams.Transport, seams.Clock, identity.Starts << 32, options.MaxAppendBytes, options.QueueBytes(FragmentQueue.MaxBytes)),
+            ForwardedMemory = new FairShares(options.QueueBytes(NodeContext.MaxForwardedBytes)),
             Counters = Counters,
             Options = options,
             Log = seams.Log,

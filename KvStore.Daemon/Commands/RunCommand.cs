@@ -21,6 +21,7 @@ internal static class RunCommand
         try
         {
             config = KvdConfig.Load(sources);
+            using var allocators = new Allocators();
             ConvertCommand.RequireCurrentFormat(config.DataDirectory);
             using var host = ServiceHost.Build();
             var log = host.Services.GetRequiredService<ILoggerFactory>().CreateLogger("kvd");
@@ -84,6 +85,8 @@ internal static class RunCommand
         MemTableBytes = config.MemTableBytes,
         BlockCacheBytes = config.BlockCacheBytes,
         FeedBytes = new NodeOptions().FeedBytes / MemoryLimit.Divisor,
+        WatchBytes = new NodeOptions().WatchBytes / MemoryLimit.Divisor,
+        MemoryDivisor = MemoryLimit.Divisor,
         WalRetentionBytes = config.WalRetentionBytes,
         WalSegmentBytes = config.WalSegmentBytes,
         MaxGroupUncommittedBytes = config.MaxPartitionUncommittedBytes,

@@ -8,8 +8,11 @@ internal static class MemoryLimit
     /// <summary>A host with 2 GB reports about this much.</summary>
     public const long UsualBytes = 1_800_000_000;
 
+    /// <summary>The limit of this process.</summary>
+    public static long Bytes { get; } = Math.Min(OfHost(), OfCgroups("/proc/self", "/"));
+
     /// <summary>This process divides its default budgets by this.</summary>
-    public static int Divisor { get; } = DivisorFor(Math.Min(OfHost(), OfCgroups("/proc/self", "/")));
+    public static int Divisor { get; } = DivisorFor(Bytes);
 
     public static int DivisorFor(long bytes) => bytes switch
     {

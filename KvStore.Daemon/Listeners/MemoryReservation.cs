@@ -1,3 +1,5 @@
+using KvStore.Core.Node.Runtime;
+
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>The memory that one request of an HTTP listener has taken from its connection. Any thread.</summary>
@@ -10,7 +12,7 @@ internal sealed class MemoryReservation(ClientMemory.Account account)
     /// <summary>Returns false if that would exceed a limit. Then nothing is reserved.</summary>
     public bool TryAdd(long bytes)
     {
-        if (!account.TryKeep(bytes)) return false;
+        if (!HeapLimit.AdmitsClient(bytes) || !account.TryKeep(bytes)) return false;
         Interlocked.Add(ref _bytes, bytes);
         return true;
     }

@@ -297,7 +297,7 @@ internal sealed class ApplyQueue(
     {
         var through = raft.Applied;
         if (through < log.FirstInMemory) return;
-        if (raft.Role == RaftRole.Leader && log.MemoryBytes < KeepForFollowersBytes)
+        if (raft.Role == RaftRole.Leader && log.MemoryBytes * Context.Options.MemoryDivisor < KeepForFollowersBytes)
         {
             foreach (var member in raft.Configuration.Voters)
             {

@@ -46,7 +46,7 @@ public sealed class Shard : IWorkItem
     private const int MaxAppliesPerSlice = 4096;
 
     private readonly ConcurrentQueue<ShardEvent> _queue = new();
-    private readonly ShardQueueLimits _limits = new();
+    private readonly ShardQueueLimits _limits;
     private readonly Dictionary<PartitionId, Replica> _replicas = [];
     private readonly List<Replica> _dirty = [];
     private readonly ActiveReplicas _awake = new();
@@ -67,6 +67,7 @@ public sealed class Shard : IWorkItem
     internal Shard(NodeContext context, FeedTable feeds, int number)
     {
         _number = number;
+        _limits = new ShardQueueLimits(context.Options);
         (Context, Feeds) = (context, feeds);
         Outbox = new PeerOutbox(context.Transport, context.Counters);
         Log = new ShardLog(context, _dirty);

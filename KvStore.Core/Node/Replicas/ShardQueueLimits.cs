@@ -1,12 +1,14 @@
+using KvStore.Core.Node.Runtime;
+
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>Bounds the client requests and the Raft messages in a shard's queue. Any thread.</summary>
-internal sealed class ShardQueueLimits
+internal sealed class ShardQueueLimits(NodeOptions options)
 {
     private const int MaxRequests = 16_384;
-    private const long MaxRequestBytes = 64L << 20;
-    private const long MaxRaftBytes = 256L << 20;
 
+    private readonly long _maxRequestBytes = options.QueueBytes(64L << 20);
+    private readonly long _maxRaftBytes = options.QueueBytes(256L << 20);
     private int _requests;
     private long _requestBytes;
     private long _raftBytes;
@@ -16,7 +18,7 @@ internal sealed class ShardQueueLimits
     {
         var requests = Interlocked.Increment(ref _requests);
         var requestBytes = Interlocked.Add(ref _requestBytes, bytes);
-        if (requests <= MaxRequests && requestBytes <= MaxRequestBytes) return true;
+        if (requests <= MaxRequests && requestBytes <= _maxRequestBytes) return true;
         ReleaseWrite(bytes);
         return false;
     }
@@ -31,7 +33,7 @@ internal sealed class ShardQueueLimits
 
     public bool TryReserveRaft(int bytes)
     {
-        if (Interlocked.Add(ref _raftBytes, bytes) <= MaxRaftBytes) return true;
+        if (Interlocked.Add(ref _raftBytes, bytes) <= _maxRaftBytes) return true;
         ReleaseRaft(bytes);
         return false;
     }

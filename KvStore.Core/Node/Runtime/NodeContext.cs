@@ -16,7 +16,7 @@ internal sealed class NodeContext
     /// </summary>
     public const int MaxBytesNow = 64 << 10;
 
-    private const long MaxForwardedBytes = 256L << 20;
+    public const long MaxForwardedBytes = 256L << 20;
 
     public required NodeId Self { get; init; }
 
@@ -68,7 +68,7 @@ internal sealed class NodeContext
     public required FragmentSender Fragments { get; init; }
 
     /// <summary>The memory for forwarded requests until they are answered, shared among the clients' hosts.</summary>
-    public FairShares ForwardedMemory { get; } = new(MaxForwardedBytes);
+    public required FairShares ForwardedMemory { get; init; }
 
     public required NodeCounters Counters { get; init; }
 

@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Runtime;
 
@@ -100,6 +101,9 @@ public sealed record NodeOptions
     /// <summary>The memory for feeds and polls themselves, which the clients' hosts share.</summary>
     public long WatchBytes { get; init; } = 128L << 20;
 
+    /// <summary>A node with little memory divides the limits of its queues by this.</summary>
+    internal int MemoryDivisor { get; init; } = 1;
+
     /// <summary>The size of the reply to a poll, unless one entry or record is larger.</summary>
     public int PollReplyBytes { get; init; } = 1 << 20;
 
@@ -117,4 +121,7 @@ public sealed record NodeOptions
 
     /// <summary>The setting node.zone, for the status. A member's zone is that of the topology.</summary>
     internal string Zone { get; init; } = "";
+
+    /// <summary>Shrinks the limit of a queue by <see cref="MemoryDivisor"/>. The largest frame still fits.</summary>
+    internal long QueueBytes(long usualBytes) => Math.Max(Limits.FrameBytes, usualBytes / MemoryDivisor);
 }

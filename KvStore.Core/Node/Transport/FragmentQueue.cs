@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Runtime;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Transport;
 
@@ -7,16 +8,16 @@ namespace KvStore.Core.Node.Transport;
 /// queued fairly, and so are the clients among themselves. The caller holds a lock.
 /// </summary>
 /// <param name="firstNumber">Greater than the numbers of earlier starts.</param>
-internal sealed class FragmentQueue(ulong firstNumber)
+/// <param name="maxBytes">The limit for the clients' frames, which their hosts share. The node's own frames may take as much again.</param>
+internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
 {
-    /// <summary>The memory limit for the clients' frames, which their hosts share. The node's own frames may take as much again.</summary>
     public const long MaxBytes = 64L << 20;
 
     private const ulong Own = 0;
     private const ulong Clients = 1;
 
     private readonly FairQueue _waiting = new();
-    private readonly FairShares _capacity = new(MaxBytes);
+    private readonly FairShares _capacity = new(maxBytes);
     private readonly Queue<FragmentedFrame> _begun = new();
 
     /// <summary>The type and request id of every frame in the queue.</summary>
@@ -47,7 +48,8 @@ internal sealed class FragmentQueue(ulong firstNumber)
         }
         else
         {
-            if (_ownBytes + frame.Length > MaxBytes) return false;
+            // A refused entry waits for its retransmission, so the next one must fit behind the one in flight.
+            if (_ownBytes + frame.Length > Math.Max(maxBytes, 2L * Limits.FrameBytes)) return false;
             _ownBytes += frame.Length;
             _waiting.Add(() => Begin(frame), long.MaxValue, Own);
         }

@@ -21,7 +21,9 @@ namespace KvStore.Core.Node.Transport;
 /// <param name="appendBytes">
 /// The size of entries that go to a follower together, see <see cref="NodeOptions.MaxAppendBytes"/>. The other sizes follow from it.
 /// </param>
-internal sealed class FragmentSender(IPeerTransport transport, IClock clock, ulong firstNumber, int appendBytes)
+/// <param name="queueBytes">The limit of each peer's <see cref="FragmentQueue"/>.</param>
+internal sealed class FragmentSender(
+    IPeerTransport transport, IClock clock, ulong firstNumber, int appendBytes, long queueBytes = FragmentQueue.MaxBytes)
 {
     public const int HeadBytes = 1 + 8 + 4 + 4;
 
@@ -83,7 +85,7 @@ internal sealed class FragmentSender(IPeerTransport transport, IClock clock, ulo
     public int CapacityFor(NodeId to, in ClientAddress client)
     {
         lock (_gate)
-            return (int)Math.Max(SmallBytes, (_queues.TryGetValue(to, out var queue) ? queue.CapacityFor(client) : FragmentQueue.MaxBytes) - MaxOverheadBytes);
+            return (int)Math.Max(SmallBytes, (_queues.TryGetValue(to, out var queue) ? queue.CapacityFor(client) : queueBytes) - MaxOverheadBytes);
     }
 
     /// <summary>Whether a large frame waits or is in flight. Then callers need not copy it again.</summary>
@@ -140,7 +142,7 @@ internal sealed class FragmentSender(IPeerTransport transport, IClock clock, ulo
     {
         lock (_gate)
         {
-            if (!_queues.TryGetValue(to, out var queue)) _queues.Add(to, queue = new FragmentQueue(firstNumber));
+            if (!_queues.TryGetValue(to, out var queue)) _queues.Add(to, queue = new FragmentQueue(firstNumber, queueBytes));
             var isHeld = queue.Holds(frame.Name.Type, frame.Name.RequestId);
             var isTooLarge = frame.Length > Limits.FrameBytes;
             if (isHeld || isTooLarge || !queue.TryAdd(frame))

@@ -100,9 +100,9 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
             var payload = new ByteBuffer();
             foreach (var entry in entries)
             {
-                payload.Clear();
                 if (!TryRead(entry, payload)) return;
                 RaftBatch.AddEntry(buffer, entry.Term, payload.Written);
+                payload.Clear();
             }
 
             RaftBatch.End(buffer, start);

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Raft;
 
@@ -31,7 +32,8 @@ internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue a
     private bool IsDiskBehind => shard.Log.Wal.PendingBytes > shard.Context.Options.MaxNodeUncommittedBytes
         || (raft.Commit > raft.Durable && shard.Log.Wal.QueueWaitNs > shard.Backlog.MaxWaitNs);
 
-    private bool HasCapacityFor(int bytes) => !IsInstalling && !applies.IsFull && !IsEngineFull && !IsDiskBehind && shard.Log.HasCapacityFor(bytes);
+    private bool HasCapacityFor(int bytes) => !IsInstalling && !applies.IsFull && !IsEngineFull && !IsDiskBehind
+        && shard.Log.HasCapacityFor(bytes) && HeapLimit.AdmitsReplication(bytes);
 
     /// <summary>Reads what Raft needs to know about the entries of an append.</summary>
     /// <param name="entries">The encoded entries.</param>

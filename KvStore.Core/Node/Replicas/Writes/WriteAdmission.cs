@@ -75,7 +75,8 @@ internal sealed class WriteAdmission(
 
         // The extra quarter allows for replaced writes.
         var bytes = (Context.Counters.DetachedBytes * 5 / 4) + (Context.Counters.DetachedWrites * DetachedOverhead);
-        return bytes > MaxDetachedBytes || write.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
+        var isFull = bytes > Context.Options.QueueBytes(MaxDetachedBytes);
+        return isFull || write.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
     }
 
     private static bool Expires(PendingWrite write)

@@ -101,6 +101,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             BegunNs = Coordinator.ThisNode.NowNs;
             if (IsPointless) GiveUp();
             else if (BegunNs >= DeadlineNs) EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
+            else if (isLarge && !HeapLimit.AdmitsClient(Limits.ValueBytes)) EndWithError(KvError.Overloaded, Failure.TooMuchWaits);
             else if (!TryReply(partition, consistency, isLarge ? CapacityBytes : CapacityBytes / MaxAtOnce))
             {
                 if (isLarge) AwaitCapacity(0, () => AnswerFromDisk(partition, consistency, isLarge: true));

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -132,6 +133,7 @@ internal sealed class ScanShare : IBarrierCompletion
         {
             if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
             else if (!_context.Sink.IsOpen) Fail(KvError.Unavailable, Failure.ClientHasLeft);
+            else if (!HeapLimit.AdmitsClient(LikelyPageBytes)) Fail(KvError.Overloaded, Failure.TooMuchWaits);
             else if (_context.Sink.CapacityBytes < Math.Min(_scan.LimitBytes, LikelyPageBytes)) Fail(KvError.Overloaded, Failure.AnswersWait);
             else ReplyWithRecords();
         }

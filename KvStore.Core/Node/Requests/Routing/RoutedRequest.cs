@@ -53,7 +53,7 @@ internal abstract class RoutedRequest
         Forwarded = context.By == Identity.Node;
         Partition = partition;
         StartedNs = coordinator.ThisNode.NowNs;
-        IsKept = _sink.TryKeep(body.Length + Overhead);
+        IsKept = HeapLimit.AdmitsClient(body.Length) && _sink.TryKeep(body.Length + Overhead);
         _body = PooledBytes.CopyOf(IsKept ? body : default);
     }
 

@@ -1,0 +1,63 @@
+using System.Runtime.InteropServices;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Config;
+
+namespace KvStore.Daemon.Hosting;
+
+/// <summary>Makes the garbage collector and malloc return the memory that the process has freed.</summary>
+internal sealed partial class Allocators : IDisposable
+{
+    /// <summary>M_MMAP_THRESHOLD of mallopt(3).</summary>
+    private const int MmapThreshold = -3;
+
+    /// <summary>The runtime's default leaves too little for memtables and the block cache, which are not on its heap.</summary>
+    private const double HeapShare = 0.6;
+
+    private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
+
+    private readonly Timer _timer;
+    private int _collections;
+
+    public Allocators()
+    {
+        if (MemoryLimit.Divisor > 1) ConfigureForSmallHost();
+        _timer = new Timer(_ => Trim(), null, s_interval, s_interval);
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    private static void ConfigureForSmallHost()
+    {
+        // glibc would raise this threshold to the largest value, and each arena would then keep two such values.
+        _ = SetMallocOption(MmapThreshold, 512 << 10);
+
+        var heapBytes = Math.Min((long)(HeapShare * MemoryLimit.Bytes), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+        AppContext.SetData("GCHeapHardLimit", (ulong)heapBytes);
+        GC.RefreshMemoryLimit();
+        HeapLimit.Enforce(heapBytes, new SystemClock());
+    }
+
+    /// <summary>
+    /// Connections, watches and leases live long enough to reach the oldest generation. Under a light load, the runtime
+    /// would not collect it for hours. A busy node collects by itself, and soon needs its freed memory again.
+    /// </summary>
+    private void Trim()
+    {
+        var collections = GC.CollectionCount(GC.MaxGeneration);
+        if (collections <= _collections)
+        {
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            collections++;
+            _ = TrimMalloc(0);
+        }
+
+        _collections = collections;
+    }
+
+    [LibraryImport("libc.so.6", EntryPoint = "mallopt")]
+    private static partial int SetMallocOption(int option, int value);
+
+    [LibraryImport("libc.so.6", EntryPoint = "malloc_trim")]
+    private static partial int TrimMalloc(nuint keptBytes);
+}
