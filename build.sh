@@ -27,6 +27,9 @@ usage: ./build.sh VERB [arguments]
                       interrupted-moves change who belongs to the cluster; locks runs commands under 'kvctl lock'
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
+  qualify [PART...] [--minutes N]
+                      run what is too long for CI, and print one table; needs root. PART is years, overload, arm64,
+                      boot or soak, which takes N minutes (90); without a PART, all of them
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate', 'moves latency'
                       or hardware, which needs root; [--quick] [--json FILE]
@@ -53,7 +56,7 @@ wrong_system() {
 # check_system VERB [arguments]: the programs would compile elsewhere, but not start. macOS runs this with bash 3.2.
 check_system() {
   case $1 in
-    build | dev | quick | test | simulate | chaos | fuzz | bench | image | release) ;;
+    build | dev | quick | test | simulate | chaos | fuzz | qualify | bench | image | release) ;;
     package) if [[ ${2:-} == --client ]]; then return; fi ;;
     *) return ;;
   esac
@@ -68,6 +71,7 @@ if [[ $# != 0 ]]; then check_system "$@"; fi
 
 source packaging/dependencies.sh
 source KvStore.Tests/tiers.sh
+source KvStore.Tests/Qualification/qualify.sh
 
 runtime_identifier() {
   case $(uname -m) in
@@ -215,7 +219,7 @@ format() {
 lint_clients() {
   need_client_linters
   mypy --strict --python-version 3.9 --cache-dir /dev/null packaging/clients/kvd.py
-  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/Processes/Clients
+  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/Processes/Clients KvStore.Tests/Qualification
   tsc --project packaging/clients
   say "mypy, flake8 and tsc passed the clients"
 }
@@ -318,6 +322,7 @@ case $verb in
   simulate) simulate "$@" ;;
   chaos) chaos "$@" ;;
   fuzz) fuzz "$@" ;;
+  qualify) qualify "$@" ;;
   bench) bench "$@" ;;
   format) format "$@" ;;
   lint) lint ;;

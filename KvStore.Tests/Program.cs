@@ -1,6 +1,7 @@
 using KvStore.Tests.Chaos.Runs;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Services;
+using KvStore.Tests.Qualification;
 using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation.Runs;
 using Microsoft.Testing.Platform.Builder;
@@ -14,6 +15,7 @@ internal static class Program
     {
         ["simulate", ..] => Task.FromResult(SimulateCommand.Run(args.AsSpan(1))),
         ["chaos", ..] => ChaosCommand.RunAsync(args[1..]),
+        [QualifyCommand.Verb, ..] => QualifyCommand.RunAsync(args[1..]),
         [StarvedPoolTests.Verb, var connection] => Task.FromResult(StarvedPoolTests.Run(connection)),
         [SpawnTests.Verb, var program] => Task.FromResult(SpawnTests.Run(program)),
         [PublicApi.Verb, var folder] => Task.FromResult(PublicApi.Record(folder)),

@@ -39,7 +39,7 @@ internal sealed class ChaosTests
     /// <param name="faults">The faults that the run must have injected.</param>
     private static string Check(string options, string[] faults)
     {
-        if (ChaosSandbox.BlockedReason() is { } blockedReason) Assert.Ignore(blockedReason);
+        if (ChaosCommand.BlockedReason() is { } blockedReason) Assert.Ignore(blockedReason);
         var seed = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given ? given : "1";
         var arguments = $"{options} --seed {seed}";
         var (status, output) = Run(["chaos", .. arguments.Split(' ')]);

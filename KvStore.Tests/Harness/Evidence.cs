@@ -22,6 +22,12 @@ internal static partial class Evidence
         var folder = Path.Combine(SourceFiles.Root, "out", "failures", $"{FileName($"{test.TypeInfo?.Name}-{test.Name}")}.{test.Id}");
         if (Directory.Exists(folder)) Directory.Delete(folder, recursive: true);
         Directory.CreateDirectory(folder);
+        Save(processes, folder);
+        return $"{Heading}{folder}\n";
+    }
+
+    public static void Save(IEnumerable<ITestProcess> processes, string folder)
+    {
         var status = new StringBuilder();
         foreach (var (index, process) in processes.Index())
         {
@@ -32,7 +38,6 @@ internal static partial class Evidence
         }
 
         File.WriteAllText(Path.Combine(folder, "status.txt"), status.ToString());
-        return $"{Heading}{folder}\n";
     }
 
     private static string FileName(string name) => Unsafe().Replace(name[..Math.Min(name.Length, MaxNameLength)], "_");

@@ -15,6 +15,10 @@ internal sealed record ClusterOptions
 
     public static ClusterOptions Etcd { get; } = Api with { HasEtcd = true };
 
+    /// <summary>A secured cluster with all listeners, and otherwise the product's defaults. The test starts it.</summary>
+    public static ClusterOptions Production { get; } =
+        Etcd with { IsStatic = true, HasFailover = true, HasRealSizes = true, Partitions = 64 };
+
     public int Nodes { get; init; } = 3;
 
     public int Partitions { get; init; } = 16;
@@ -30,6 +34,9 @@ internal sealed record ClusterOptions
 
     /// <summary>The kvd that the nodes run at first.</summary>
     public string Program { get; init; } = KvdBinary.Path;
+
+    /// <summary>See <see cref="KvdProcess.HasRealSizes"/>.</summary>
+    public bool HasRealSizes { get; init; }
 
     public bool IsSecured { get; init; }
 

@@ -164,6 +164,7 @@ internal sealed class KvdCluster : IDisposable
     private KvdProcess NewNode(string name, string program) => new(name, _directory, Variables)
     {
         Program = program,
+        HasRealSizes = _options.HasRealSizes,
         ApiPort = _options.HasApi ? KvdBinary.FreePort() : null,
         EtcdPort = _options.HasEtcd ? KvdBinary.FreePort() : null,
     };

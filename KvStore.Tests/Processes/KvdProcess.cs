@@ -49,6 +49,9 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
 
     public int? EtcdPort { get; init; }
 
+    /// <summary>Whether the node sees the host's processors, and has WAL segments of the default size.</summary>
+    public bool HasRealSizes { get; init; }
+
     public string Endpoint => $"127.0.0.1:{Port}";
 
     /// <summary>The executable that the next start runs.</summary>
@@ -88,12 +91,22 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     }
 
     /// <summary>Returns the value of a metric from GET /metrics.</summary>
-    public async Task<double> MetricAsync(string metric)
+    public async Task<double> MetricAsync(string metric) => (await MetricsAsync(metric))[0];
+
+    /// <summary>Returns metrics of one scrape. A name without labels stands for the sum of its series.</summary>
+    public async Task<double[]> MetricsAsync(params string[] metrics)
     {
         using var http = new HttpClient();
-        var text = await http.GetStringAsync(new Uri($"http://127.0.0.1:{HttpPort}/metrics"));
-        var line = text.Split('\n').Single(l => l.StartsWith($"{metric} ", StringComparison.Ordinal));
-        return double.Parse(line[(metric.Length + 1)..], CultureInfo.InvariantCulture);
+        var lines = (await http.GetStringAsync(new Uri($"http://127.0.0.1:{HttpPort}/metrics"))).Split('\n');
+        return [.. metrics.Select(SumOf)];
+
+        double SumOf(string metric)
+        {
+            var series = Array.FindAll(
+                lines, line => line.StartsWith(metric, StringComparison.Ordinal) && line[metric.Length] is ' ' or '{');
+            if (series.Length == 0) throw new InvalidOperationException($"{Name} does not export {metric}");
+            return series.Sum(line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
+        }
     }
 
     /// <summary>Starts the node, and waits until it listens. A member has opened its store by then.</summary>
@@ -114,10 +127,10 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         ];
         var start = new ProcessStartInfo(Program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
         var number = int.TryParse(Name.AsSpan(1), out var inName) ? inName : 1;
-        start.Environment[HostSize.Variable] = $"{HostSize.Of(number).Processors}";
+        if (!HasRealSizes) start.Environment[HostSize.Variable] = $"{HostSize.Of(number).Processors}";
 
         // A node fills its first segments with zeros. Small segments make that cheap.
-        start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
+        if (!HasRealSizes) start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
         foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;

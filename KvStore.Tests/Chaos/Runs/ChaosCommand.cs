@@ -1,14 +1,17 @@
 using System.Runtime.InteropServices;
 using KvStore.Tests.Chaos.Locks;
-using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Chaos.Runs;
 
 /// <summary>`chaos [--minutes N] [--seed S] ...`: faults on real processes in network namespaces, checked as the simulation is.</summary>
 internal static class ChaosCommand
 {
-    /// <summary>Exit status when the machine does not permit it.</summary>
-    public const int NotPermitted = 77;
+    /// <summary>Returns why this machine cannot run it, or null.</summary>
+    public static string? BlockedReason() =>
+        !File.Exists("/dev/net/tun") ? "there is no /dev/net/tun"
+        : !File.Exists("/dev/loop-control") ? "there are no loop devices"
+        : Sandbox.BlockedReason("nsenter", "mkfs.ext4", "umount", "fsfreeze", "flock", "cc");
 
     public static async Task<int> RunAsync(string[] arguments)
     {
@@ -18,35 +21,25 @@ internal static class ChaosCommand
             return 2;
         }
 
-        if (ChaosSandbox.Inside is { } directory) return await RunInsideAsync(options, directory);
-        if (ChaosSandbox.BlockedReason() is { } blockedReason)
+        if (Sandbox.Inside is { } directory) return await RunInsideAsync(options, directory);
+        if (BlockedReason() is { } blockedReason)
         {
             await Console.Error.WriteLineAsync($"chaos: {blockedReason}");
-            return NotPermitted;
+            return Sandbox.NotPermitted;
         }
 
-        var keepAt = Path.GetFullPath($"out/chaos/seed{options.Seed}-{Environment.ProcessId}");
-        return ChaosSandbox.Run(arguments, keepAt, options.Keep);
+        using var sandbox = new Sandbox("chaos");
+        var status = sandbox.Run(arguments, Timeout.InfiniteTimeSpan);
+        if (status != 0 || options.Keep) sandbox.KeepLogs($"out/chaos/seed{options.Seed}-{Environment.ProcessId}");
+        return status;
     }
 
     private static async Task<int> RunInsideAsync(ChaosOptions options, string directory)
     {
-        using var stop = new CancellationTokenSource();
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
-        new Thread(() =>
-        {
-            while (Console.In.Read() >= 0)
-            {
-            }
-
-            stop.Cancel();
-        })
-        { IsBackground = true }.Start();
-
-        // `ip netns` keeps its names here, and those of the host are not ours.
-        SystemTool.Run("mount", "-t", "tmpfs", "tmpfs", "/run");
-        if (options.Sequence == ChaosSequence.Locks) return await LockRun.RunAsync(options, directory, Console.Out, stop.Token) ? 0 : 1;
-        var report = await ChaosRun.RunAsync(options, directory, Console.Out, stop.Token);
+        var stop = Sandbox.Enter();
+        if (options.Sequence == ChaosSequence.Locks) return await LockRun.RunAsync(options, directory, Console.Out, stop) ? 0 : 1;
+        var report = await ChaosRun.RunAsync(options, directory, Console.Out, stop);
         Console.WriteLine(report.Text());
         return report.Violations.Count == 0 ? 0 : 1;
     }
