@@ -29,17 +29,21 @@ internal sealed class SoakPart(int minutes) : IPart
         using var clients = new LongLivedClients(cluster, access);
         if (!clients.Check(checks, "at the start")) return;
 
-        var path = $"{Directory.CreateDirectory(QualifyCommand.Output).FullName}/soak-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tsv";
+        var output = Directory.CreateDirectory(QualifyCommand.Output).FullName;
+        var path = $"{output}/soak-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tsv";
         using var samples = new SoakSamples(path, 60 * minutes);
         checks.Log($"sizes are in MiB, and all samples go to {path}");
-        if (minutes < FullMinutes) checks.Log("in a short run, the warm-up of the processes can fail the checks of memory");
+        if (minutes < FullMinutes)
+            checks.Log("in a short run, the warm-up of the processes can fail the checks of memory");
         var schedule = s_work.Select(work => FormattableString.Invariant($"{work.Kind}={work.Period}"));
-        using (var churn = access.Start([.. ClientAccess.Python("Soak/churn.py"), cluster.Nodes[0].LocalSocket, backups, .. schedule]))
+        string[] arguments = [cluster.Nodes[0].LocalSocket, backups, .. schedule];
+        using (var churn = access.Start([.. ClientAccess.Python("Soak/churn.py"), .. arguments]))
             await ObserveAsync(checks, samples, cluster, clients, churn.Prints("\n"), stop);
 
         Judge(checks, samples, [.. cluster.Nodes.Select(node => node.Name)], clients);
         clients.Check(checks, "at the end");
-        checks.Await("the cluster is healthy", () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
+        checks.Await(
+            "the cluster is healthy", () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
     }
 
     private async Task ObserveAsync(
@@ -59,7 +63,8 @@ internal sealed class SoakPart(int minutes) : IPart
             if ((int)samples.Second / 60 == minute) continue;
 
             minute = (int)samples.Second / 60;
-            foreach (var node in cluster.Nodes) checks.Log($"{minute,2} min  {node.Name}  {samples.Describe(node.Name)}");
+            foreach (var node in cluster.Nodes)
+                checks.Log($"{minute,2} min  {node.Name}  {samples.Describe(node.Name)}");
             foreach (var (name, client) in clients.Processes)
                 if (!client.IsRunning) checks.Log($"{name} has {client.Status()}");
             var errors = churn.Error.Split('\n')[..^1];
@@ -76,9 +81,11 @@ internal sealed class SoakPart(int minutes) : IPart
 
         // The memory of etcdctl says nothing about kvd.
         foreach (var (name, client) in clients.Processes)
-            if (checks.Check($"{name}: still runs", client.IsRunning, client.Error) && name != "etcdctl") verdict.CheckClient(name);
-        var worst = nodes.Select(node => samples.TrendOf(node, Measure.Rss)).MaxBy(memory => memory.RisePercent);
-        checks.Summary = $"{s_work.Sum(work => samples.Last(work.Kind, Measure.Succeeded)):N0} rounds; the steepest node: "
+            if (checks.Check($"{name}: still runs", client.IsRunning, client.Error) && name != "etcdctl")
+                verdict.CheckClient(name);
+        var worst = nodes.Select(verdict.MemoryOf).MaxBy(memory => memory.RisePercent);
+        var rounds = s_work.Sum(work => samples.Last(work.Kind, Measure.Succeeded));
+        checks.Summary = $"{rounds:N0} rounds; the steepest node: "
             + $"{worst.RisePercent:+0.0;-0.0} % of {worst.Mean:F0} MiB in the last {minutes / 3.0:0.#} min";
     }
 

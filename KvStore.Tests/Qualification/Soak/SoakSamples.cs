@@ -23,7 +23,8 @@ internal sealed class SoakSamples(string path, double runSeconds) : IDisposable
 
     public double Last(string subject, Measure measure) => _readings[(subject, measure)][^1].Value;
 
-    public Trend TrendOf(string subject, Measure measure) => Trend.OfLastThird(_readings[(subject, measure)], runSeconds);
+    public Trend TrendOf(string subject, Measure measure) =>
+        Trend.OfLastThird(_readings[(subject, measure)], runSeconds);
 
     /// <summary>Returns a line with the last readings.</summary>
     public string Describe(string subject) => string.Join("  ",

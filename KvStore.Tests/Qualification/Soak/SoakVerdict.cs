@@ -19,9 +19,10 @@ internal sealed class SoakVerdict(Checks checks, SoakSamples samples)
 
     /// <summary>
     /// Tables have a limit too, because 40 minutes can pass between two compactions, and etcd's history grows for an
-    /// hour. It is the reserve file, twice the live data of up to 4 MiB, and the 16 MiB of dead data that may stay.
+    /// hour. It is twice the live data of up to 4 MiB, and the 16 MiB of dead data that may stay. The ballast, the
+    /// reserve and the manifest add their fixed sizes.
     /// </summary>
-    private const int MaxDiskMiB = 8 + (2 * 4) + 16;
+    private const int MaxDiskMiB = (2 * 4) + 16 + 64 + 8 + 1;
 
     /// <summary>A quiet client grows until it has allocated enough for its first garbage collection.</summary>
     private const int MaxClientRiseMiB = 2;
@@ -33,14 +34,20 @@ internal sealed class SoakVerdict(Checks checks, SoakSamples samples)
 
     public static bool IsFlat(Trend memory) => memory.RisePercent <= MaxMemoryRisePercent;
 
+    /// <summary>
+    /// Returns the resident memory, with the rise of its anonymous pages. The other pages are code, which the kernel
+    /// evicts and reloads at any time. That changes the total by up to a tenth, and would hide a leak.
+    /// </summary>
+    public Trend MemoryOf(string node) =>
+        samples.TrendOf(node, Measure.Rss) with { Rise = samples.TrendOf(node, Measure.RssAnon).Rise };
+
     public void CheckNode(string node)
     {
-        var memory = samples.TrendOf(node, Measure.Rss);
-        Measure[] parts = [Measure.RssAnon, Measure.Heap, Measure.Memtable];
-        checks.Check(
-            $"{node}: Rss rises by at most {MaxMemoryRisePercent} % ({memory.RisePercent:F2} % of {memory.Mean:F1} MiB)",
-            IsFlat(memory),
-            string.Join(", ", parts.Select(part => $"{part} rises by {samples.TrendOf(node, part).Rise:F2} MiB")));
+        var memory = MemoryOf(node);
+        var figures = $"{memory.RisePercent:F2} % of {memory.Mean:F1} MiB";
+        checks.Check($"{node}: memory rises by at most {MaxMemoryRisePercent} % ({figures})", IsFlat(memory));
+        Measure[] parts = [Measure.Rss, Measure.RssAnon, Measure.Heap, Measure.Memtable];
+        checks.Log(string.Join(", ", parts.Select(part => $"{part} {samples.TrendOf(node, part).Rise:+0.0;-0.0} MiB")));
         CheckRise(node, MaxCountRise, Measure.Descriptors, Measure.Threads, Measure.Files);
         CheckSize(node, MaxWalMiB, Measure.Wal);
         CheckSize(node, MaxDiskMiB, Measure.Disk);
@@ -70,7 +77,8 @@ internal sealed class SoakVerdict(Checks checks, SoakSamples samples)
         foreach (var measure in measures)
         {
             var (mean, _, rise) = samples.TrendOf(subject, measure);
-            checks.Check($"{subject}: the rise of {measure} is at most {limit} ({rise:F1} of {mean:F1})", rise <= limit);
+            checks.Check(
+                $"{subject}: the rise of {measure} is at most {limit} ({rise:F1} of {mean:F1})", rise <= limit);
         }
     }
 

@@ -20,7 +20,8 @@ internal sealed class TrendTests
         SoakVerdict.IsFlat(Of(minute => 80 + (perMinute * minute))).ShouldBe(isFlat);
 
     [Test]
-    public void Flushes_neither_hide_a_leak_nor_look_like_one([Values(0, 2, 5)] int phase, [Values(0, 0.1)] double leak) =>
+    public void Flushes_neither_hide_a_leak_nor_look_like_one(
+        [Values(0, 2, 5)] int phase, [Values(0, 0.1)] double leak) =>
         Of(minute => 80 + ((minute + phase) % 10) + (leak * minute)).Rise.ShouldBe(30 * leak, 0.001);
 
     [Test]
