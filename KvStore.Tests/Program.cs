@@ -1,7 +1,9 @@
+using KvStore.Bench.Emulation;
 using KvStore.Tests.Chaos.Runs;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Services;
 using KvStore.Tests.Qualification;
+using KvStore.Tests.Qualification.Overload;
 using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation.Runs;
 using Microsoft.Testing.Platform.Builder;
@@ -16,6 +18,7 @@ internal static class Program
         ["simulate", ..] => Task.FromResult(SimulateCommand.Run(args.AsSpan(1))),
         ["chaos", ..] => ChaosCommand.RunAsync(args[1..]),
         [QualifyCommand.Verb, ..] => QualifyCommand.RunAsync(args[1..]),
+        [Emulator.Verb, var kind, .. var descriptors] => Task.FromResult(NarrowDisks.Emulate(kind, descriptors)),
         [StarvedPoolTests.Verb, var connection] => Task.FromResult(StarvedPoolTests.Run(connection)),
         [SpawnTests.Verb, var program] => Task.FromResult(SpawnTests.Run(program)),
         [PublicApi.Verb, var folder] => Task.FromResult(PublicApi.Record(folder)),

@@ -132,10 +132,13 @@ internal sealed class KvdCluster : IDisposable
         return result;
     }
 
+    /// <summary>The same, repeated until it succeeds.</summary>
+    public ProcessResult DoneEventually(params string[] words) => Retry(Nodes[0].LocalSocket, words);
+
     /// <summary>Writes a first record, and retries until that succeeds.</summary>
     public KvdCluster With(string key, string value)
     {
-        Retry(Nodes[0].LocalSocket, "put", key, value);
+        DoneEventually("put", key, value);
         return this;
     }
 

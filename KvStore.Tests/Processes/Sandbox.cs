@@ -72,7 +72,8 @@ internal sealed class Sandbox : IDisposable
     public int Run(IEnumerable<string> arguments, TimeSpan killAfter)
     {
         var program = Environment.ProcessPath!;
-        string[] self = Path.GetFileName(program) == "dotnet" ? [program, typeof(Sandbox).Assembly.Location] : [program];
+        string[] self =
+            Path.GetFileName(program) == "dotnet" ? [program, typeof(Sandbox).Assembly.Location] : [program];
 
         // In a session of their own, the nodes do not get the terminal's Ctrl-C.
         string[] command = ["--wait", "unshare", .. s_namespaces, "--", .. self, _verb, .. arguments];

@@ -8,7 +8,8 @@ internal sealed record PartResult(int Passed, IReadOnlyList<string> Failures, st
     private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs a part. It returns soon after the time limit, even if the part still runs.</summary>
-    public static async Task<PartResult> OfAsync(IPart part, Checks checks, string directory, CancellationToken interrupt)
+    public static async Task<PartResult> OfAsync(
+        IPart part, Checks checks, string directory, CancellationToken interrupt)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(interrupt);
         stop.CancelAfter(part.TimeLimit);

@@ -1,7 +1,8 @@
 namespace KvStore.Tests.Qualification;
 
 /// <summary>What a running process uses, according to /proc.</summary>
-internal sealed record ProcessUsage(double ResidentMiB, double AnonymousMiB, double PeakMiB, int Threads, int Descriptors)
+internal sealed record ProcessUsage(
+    double ResidentMiB, double AnonymousMiB, double PeakMiB, int Threads, int Descriptors)
 {
     public static ProcessUsage Of(int pid)
     {

@@ -1,4 +1,6 @@
+using KvStore.Tests.Qualification.Overload;
 using KvStore.Tests.Qualification.Soak;
+using KvStore.Tests.Qualification.Years;
 
 namespace KvStore.Tests.Qualification;
 
@@ -10,6 +12,8 @@ internal sealed record QualifyOptions(IReadOnlyList<string> Parts, int SoakMinut
     /// <summary>In the order of a full run. qualify.sh has the same list.</summary>
     private static readonly OrderedDictionary<string, Func<QualifyOptions, IPart>> s_parts = new()
     {
+        ["years"] = _ => new YearsPart(),
+        ["overload"] = _ => new OverloadPart(),
         ["soak"] = options => new SoakPart(options.SoakMinutes),
     };
 

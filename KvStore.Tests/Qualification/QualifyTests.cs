@@ -9,6 +9,7 @@ namespace KvStore.Tests.Qualification;
 internal sealed class QualifyTests
 {
     [TestCase("soak sook")]
+    [TestCase("years --minutes 5")]
     [TestCase("soak --minutes")]
     [TestCase("soak --minutes 2")]
     public void Wrong_arguments_fail_before_the_build(string arguments)
@@ -23,11 +24,13 @@ internal sealed class QualifyTests
 
     [Test]
     public async Task A_part_without_checks_fails() =>
-        (await FailuresOfAsync(new(Eventually.Deadline, _ => Task.CompletedTask))).ShouldBe(["the part checks something"]);
+        (await FailuresOfAsync(new(Eventually.Deadline, _ => Task.CompletedTask)))
+            .ShouldBe(["the part checks something"]);
 
     [Test]
     public async Task A_part_that_throws_fails() =>
-        (await FailuresOfAsync(new(Eventually.Deadline, _ => throw new IOException()))).ShouldBe(["the part runs to its end"]);
+        (await FailuresOfAsync(new(Eventually.Deadline, _ => throw new IOException())))
+            .ShouldBe(["the part runs to its end"]);
 
     [Test]
     public async Task A_part_fails_at_its_time_limit() =>

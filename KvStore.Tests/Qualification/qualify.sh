@@ -2,11 +2,21 @@
 # Installs what the parts of a qualification need, and runs them. build.sh sources it.
 
 # Each part has a function prepare_PART. QualifyOptions has the same list.
-qualification_parts=(soak)
+qualification_parts=(years overload soak)
 
 need_long_lived_clients() {
   need python3 python3
   need etcdctl --no-install-recommends etcd-client
+}
+
+prepare_years() {
+  need_linker
+  need_long_lived_clients
+}
+
+prepare_overload() {
+  need_linker
+  need_emulation_tools
 }
 
 prepare_soak() { need_long_lived_clients; }

@@ -1,6 +1,8 @@
+using System.IO.MemoryMappedFiles;
+
 namespace KvStore.Tests.Chaos.Nodes;
 
-/// <summary>Moves the wall clock of one process (clock_shim.c); time namespaces cannot.</summary>
+/// <summary>Moves the clocks of running processes (clock_shim.c); time namespaces cannot.</summary>
 internal sealed class ClockShim
 {
     private const long NsPerMs = 1_000_000;
@@ -28,9 +30,19 @@ internal sealed class ClockShim
 
     public static ClockShim For(string library, string directory, string name) => new(library, Path.Combine(directory, $"{name}.clock"));
 
-    public void Set(int offsetMs)
+    /// <summary>Moves only the wall clock.</summary>
+    public void Set(int offsetMs) => Write(0, offsetMs * NsPerMs);
+
+    /// <summary>Moves the wall, monotonic and boot clocks together.</summary>
+    public void SetAge(TimeSpan age) => Write(sizeof(long), age.Ticks * TimeSpan.NanosecondsPerTick);
+
+    /// <summary>Uses one store to shared memory, so that no process reads half of a number.</summary>
+    private void Write(int position, long ns)
     {
-        using var file = new FileStream(_offsetFile, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
-        file.Write(BitConverter.GetBytes(offsetMs * NsPerMs));
+        using var file = new FileStream(_offsetFile, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.ReadWrite);
+        using var map = MemoryMappedFile.CreateFromFile(
+            file, null, 2 * sizeof(long), MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true);
+        using var view = map.CreateViewAccessor();
+        view.Write(position, ns);
     }
 }

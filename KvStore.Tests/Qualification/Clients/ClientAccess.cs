@@ -26,7 +26,8 @@ internal sealed class ClientAccess
     }
 
     /// <summary>Returns the command that runs a script in the folder of the qualification.</summary>
-    public static string[] Python(string script) => ["python3", $"{SourceFiles.Root}/KvStore.Tests/Qualification/{script}"];
+    public static string[] Python(string script) =>
+        ["python3", $"{SourceFiles.Root}/KvStore.Tests/Qualification/{script}"];
 
     public BackgroundProcess Start(params string[] command) => new([.. _variables, .. command]);
 

@@ -17,7 +17,8 @@ internal sealed class LongLivedClients : IDisposable
         ["lock-1"] = s_lock,
         ["lock-2"] = s_lock,
         ["register"] = ["kvctl", "register", "web/kvctl", "up", "--", "sleep", "30d"],
-        ["exec"] = ["kvctl", "exec", "--env", "{app}/env/", "--restart-on-change", "--", "sh", "-c", "echo $V; exec sleep 30d"],
+        ["exec"] =
+            ["kvctl", "exec", "--env", "{app}/env/", "--restart-on-change", "--", "sh", "-c", "echo $V; exec sleep 30d"],
         ["python"] = ClientAccess.Python("Clients/follower.py"),
         ["etcdctl"] = ["etcdctl", "watch", "--prefix", "/e/"],
     };
@@ -89,7 +90,8 @@ internal sealed class LongLivedClients : IDisposable
             if (!_processes[name].Out.Contains(Value)) yield return $"{name} has not printed {Value}";
         foreach (var key in (string[])["web/kvctl", "web/python", LockKey])
             if (_cluster.Operate("get", key, "--quorum") is { ExitCode: not 0 } get) yield return $"{key}: {get.Error}";
-        if (_processes["lock-1"].Out + _processes["lock-2"].Out != "held\n") yield return "the lock has no single holder";
+        if (_processes["lock-1"].Out + _processes["lock-2"].Out != "held\n")
+            yield return "the lock has no single holder";
         foreach (var (name, process) in _processes)
             if (!process.IsRunning) yield return $"{name} has {process.Status()}: {process.Error}";
     }
