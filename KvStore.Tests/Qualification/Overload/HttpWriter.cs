@@ -1,4 +1,4 @@
-using System.Net;
+using System.Text.Json.Nodes;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes;
 
@@ -16,9 +16,9 @@ internal sealed class HttpWriter(KvdProcess node, string secret, WriteMode mode)
         using var response =
             await _http.PutAsync(new Uri($"http://127.0.0.1:{node.ApiPort}/v1/keys/{key}{query}"), content);
         if (response.IsSuccessStatusCode) return IHeavyWriter.Acknowledged;
-        var text = await response.Content.ReadAsStringAsync();
-        var isRefusal = text.Contains("\"overloaded\"") && text.Contains("\"not_applied\"");
-        return isRefusal && response.StatusCode == HttpStatusCode.TooManyRequests ? IHeavyWriter.Refused : text.Trim();
+        var error = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
+        var answer = $"{(int)response.StatusCode} {error["error"]}, {error["outcome"]}";
+        return answer == "429 overloaded, not_applied" ? IHeavyWriter.Refused : answer;
     }
 
     public void Dispose() => _http.Dispose();

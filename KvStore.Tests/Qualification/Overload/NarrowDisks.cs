@@ -6,7 +6,7 @@ namespace KvStore.Tests.Qualification.Overload;
 /// <summary>Gives each node an emulated disk of the benchmarks, which a small load saturates.</summary>
 internal sealed class NarrowDisks(KvdCluster cluster) : IDisposable
 {
-    public const int MBps = 10;
+    public const int MBps = 5;
 
     private readonly List<EmulatedDisk> _disks = [];
 

@@ -34,10 +34,10 @@ internal sealed class OverloadPart : IPart
         await RunSceneAsync(
             "etcd", WriteMode.Strong,
             node => EtcdWriter.ConnectAsync($"http://127.0.0.1:{node.EtcdPort}", "heavy", secret), EtcdWriter.Keyspace);
-        var peak = cluster.Nodes.Max(node => ProcessUsage.Of(node.Id).PeakMiB);
-        checks.Check($"each node stays within {MaxMemoryMiB} MiB ({peak:F0})", peak <= MaxMemoryMiB);
         var refused = answers.Count(answer => answer == IHeavyWriter.Refused);
-        return $"{refused:N0} of {answers.Count:N0} puts refused; at most {peak:F0} MiB";
+        return $"{refused:N0} of {answers.Count:N0} puts refused; at most {PeakMiB():F0} MiB";
+
+        double PeakMiB() => cluster.Nodes.Max(node => ProcessUsage.Of(node.Id).PeakMiB);
 
         async Task RunSceneAsync(
             string listener, WriteMode mode, Func<KvdProcess, Task<IHeavyWriter>> connect, string keyspace = "")
@@ -47,6 +47,7 @@ internal sealed class OverloadPart : IPart
             var scene = new OverloadScene(checks, cluster, light, name, $"{keyspace}{name}/");
             answers.AddRange(await scene.RunAsync(disks, writers, stop));
             foreach (var writer in writers) writer.Dispose();
+            checks.Check($"{name}: no node exceeds {MaxMemoryMiB} MiB ({PeakMiB():F0})", PeakMiB() <= MaxMemoryMiB);
         }
     }
 }

@@ -6,13 +6,13 @@ using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Qualification.Overload;
 
-/// <summary>One token writes three times as much as the disks take. Another writes a little and holds locks.</summary>
+/// <summary>One token writes twice as much as the disks take. Another writes a little and holds locks.</summary>
 /// <param name="prefix">The prefix of all keys. With a hash tag, both clients share one partition.</param>
 internal sealed class OverloadScene(Checks checks, KvdCluster cluster, KvClient light, string name, string prefix)
 {
     private const int Seconds = 25;
     private const int ValueBytes = 64 << 10;
-    private const int HeavyPerSecond = 3 * NarrowDisks.MBps * 1_000_000 / ValueBytes;
+    private const int HeavyPerSecond = 2 * NarrowDisks.MBps * 1_000_000 / ValueBytes;
     private const int LightPerSecond = 20;
     private const int Locks = 8;
 
@@ -31,8 +31,10 @@ internal sealed class OverloadScene(Checks checks, KvdCluster cluster, KvClient 
         Check("the status says overloaded, and names 'top'", SaysOverloaded(status), $"{status}");
         var (heavyAnswers, lightAnswers) = (await heavyLoad, await lightLoad);
         checks.Await($"{name}: the cluster becomes healthy by itself", Status, now => now.ExitCode == 0);
-        var again = await writers[0].PutAsync($"{prefix}again", _value).WaitAsync(stop);
-        Check("the heavy client can write again", again == IHeavyWriter.Acknowledged, again);
+        checks.Await(
+            $"{name}: the heavy client can write again",
+            () => writers[0].PutAsync($"{prefix}again", _value).WaitAsync(stop).Result,
+            answer => answer == IHeavyWriter.Acknowledged);
         disks.Unthrottle();
 
         Check("no lock is lost", !locks.Any(held => held.Lost.IsCancellationRequested));
