@@ -64,6 +64,9 @@ internal sealed class SimCluster : IDisposable
 
     public SimWorld World { get; }
 
+    /// <summary>Called with each new host, before its first process starts.</summary>
+    public Action<SimHost>? HostAdded { get; set; }
+
     /// <summary>Called when a running node has stopped itself or was quarantined. The handler must end its process.</summary>
     public Action<int, Exception>? Failed { get; set; }
 
@@ -283,7 +286,7 @@ internal sealed class SimCluster : IDisposable
         int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default, Author? author = null)
     {
         var reply = new SimReply();
-        var deadlineNs = World.NowNs + (timeoutMs * 1_000_000);
+        var deadlineNs = World.NowNs + ClockOf(node).BootOffsetNs + (timeoutMs * 1_000_000);
         var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = deadlineNs, Client = client, Author = author };
         new RequestFrame { Type = type, Body = body, Context = context }.SubmitTo(this[node].Coordinator);
         return reply;
@@ -345,6 +348,7 @@ internal sealed class SimCluster : IDisposable
     {
         var host = new SimHost(World, name, address, new SimDisk(World.Random.NextUInt64()) { HoldsPages = HoldsPages });
         _hosts.Add(host);
+        HostAdded?.Invoke(host);
         return host;
     }
 

@@ -80,6 +80,9 @@ public sealed class SimDisk : IFileSystem
     /// <summary>Bytes read so far.</summary>
     public long BytesRead { get; private set; }
 
+    /// <summary>Bytes written so far, in whole pages for each call.</summary>
+    public long BytesWritten { get; private set; }
+
     /// <summary>Calls of one kind so far.</summary>
     public long Count(DiskCall call) => _counts[(int)call];
 
@@ -281,6 +284,9 @@ public sealed class SimDisk : IFileSystem
     /// <summary>The same for each <see cref="IFile.ReadAhead"/>.</summary>
     internal Action<string, long, long>? ReadingAhead { get; set; }
 
+    /// <summary>Called within each write.</summary>
+    internal Action? Writing { get; set; }
+
     internal int OnRead(string path, SimInode inode, long offset, Span<byte> buffer)
     {
         lock (_lock)
@@ -328,6 +334,8 @@ public sealed class SimDisk : IFileSystem
             }
 
             inode.Write(offset, bytes);
+            BytesWritten += (bytes.Length + PageBytes - 1L) / PageBytes * PageBytes;
+            Writing?.Invoke();
         }
     }
 

@@ -150,7 +150,7 @@ internal sealed class SimNetwork(SimWorld world)
         if (RepeatedAfterNs(type) is > 0 and var laterNs) Arrive(arrival + laterNs);
         return true;
 
-        void Arrive(long atNs) => world.At(atNs, () =>
+        void Arrive(long atNs) => world.After(atNs - world.LivedNs, () =>
         {
             if (_epochs.GetValueOrDefault((from, to)) != epoch || !_nodes.ContainsKey(to)) return;
             var guard = _guards[to];
@@ -176,10 +176,10 @@ internal sealed class SimNetwork(SimWorld world)
     /// <summary>When the link has taken the frame; false when so much waits for it that the sender's queue is full.</summary>
     private bool TryTransmit(NodeId from, NodeId to, int bytes, out long transmittedNs)
     {
-        transmittedNs = world.NowNs;
+        transmittedNs = world.LivedNs;
         if (BytesPerSecond(from, to) is not (> 0 and var speed)) return true;
-        var busyUntil = Math.Max(_busyUntil.GetValueOrDefault((from, to)), world.NowNs);
-        if ((busyUntil - world.NowNs) / NsPerMs * speed / 1_000 > MaxQueuedBytes) return false;
+        var busyUntil = Math.Max(_busyUntil.GetValueOrDefault((from, to)), world.LivedNs);
+        if ((busyUntil - world.LivedNs) / NsPerMs * speed / 1_000 > MaxQueuedBytes) return false;
         transmittedNs = busyUntil + ((bytes + FrameOverhead) * 1_000 * NsPerMs / speed);
         _busyUntil[(from, to)] = transmittedNs;
         return true;

@@ -24,7 +24,9 @@ public sealed class SimScheduler(ulong seed) : IScheduler, IClock
 
     public void Post(IWorkItem item) => _pool.Add(item);
 
-    public IDisposable PostAfter(long delayNs, IWorkItem item)
+    public IDisposable PostAfter(long delayNs, IWorkItem item) => StartTimer(TimerLimit.Checked(delayNs), item);
+
+    private SimTimer StartTimer(long delayNs, IWorkItem item)
     {
         var timer = new SimTimer(BootTimeNs + delayNs, _timerNumber++, item);
         _timers.Add(timer);
@@ -103,7 +105,7 @@ public sealed class SimScheduler(ulong seed) : IScheduler, IClock
             Queue.Enqueue(item);
         }
 
-        public void PostAfter(long delayNs, IWorkItem item) => scheduler.PostAfter(delayNs, new WorkItem(() =>
+        public void PostAfter(long delayNs, IWorkItem item) => scheduler.StartTimer(delayNs, new WorkItem(() =>
         {
             if (!IsClosed) Post(item);
         }));

@@ -9,24 +9,45 @@ namespace KvStore.Tests.Simulation;
 internal sealed class SimWorld(ulong seed)
 {
     private readonly PriorityQueue<Action, (long AtNs, ulong Number)> _events = new();
+    private readonly List<(long AtNs, long ForNs)> _skips = [];
     private ulong _next;
+    private long _skippedNs;
 
     /// <summary>Nanoseconds since the simulated boot. Starts above zero: zero means "never" in the product.</summary>
-    public long NowNs { get; private set; } = 1_000_000_000;
+    public long NowNs => LivedNs + _skippedNs;
+
+    /// <summary>The same without the skips. Delays and durations count in this time.</summary>
+    public long LivedNs { get; private set; } = 1_000_000_000;
+
+    /// <summary>The right wall time when <see cref="NowNs"/> was zero. Set it before the first host starts.</summary>
+    public long EpochMs { get; set; } = 1_764_000_000_000;
+
+    public IReadOnlyList<(long AtNs, long ForNs)> Skips => _skips;
 
     public Prng Random { get; } = new(seed);
 
     public ulong Steps { get; private set; }
 
-    public void At(long atNs, Action action) => _events.Enqueue(action, (Math.Max(atNs, NowNs), _next++));
+    public void At(long atNs, Action action) =>
+        _events.Enqueue(action, (Math.Max(atNs, NowNs) - _skippedNs, _next++));
 
     public void After(long delayNs, Action action) => At(NowNs + delayNs, action);
+
+    /// <summary>
+    /// Moves all clocks forward, also within an event. Pending events keep the rest of their delays, as the timers of a
+    /// suspended Linux host do.
+    /// </summary>
+    public void Skip(long ns)
+    {
+        _skips.Add((NowNs, ns));
+        _skippedNs += ns;
+    }
 
     /// <summary>Runs the next event; false when there is none.</summary>
     public bool Step()
     {
         if (!_events.TryDequeue(out var action, out var due)) return false;
-        NowNs = due.AtNs;
+        LivedNs = due.AtNs;
         Steps++;
         action();
         return true;
@@ -34,15 +55,15 @@ internal sealed class SimWorld(ulong seed)
 
     public void RunFor(long durationNs)
     {
-        var end = NowNs + durationNs;
+        var end = LivedNs + durationNs;
         while (_events.TryPeek(out _, out var due) && due.AtNs <= end) Step();
-        NowNs = end;
+        LivedNs = end;
     }
 
     /// <summary>Runs until the condition holds; false if it did not within the given simulated time.</summary>
     public bool RunUntil(Func<bool> condition, long withinNs)
     {
-        var end = NowNs + withinNs;
+        var end = LivedNs + withinNs;
         while (!condition())
         {
             if (!_events.TryPeek(out _, out var due) || due.AtNs > end) return condition();
@@ -56,7 +77,6 @@ internal sealed class SimWorld(ulong seed)
 /// <summary>One node's clock: the time since boot, which may run a little fast or slow, and a wall clock with an offset of its own.</summary>
 internal sealed class SimClock(SimWorld world) : IClock
 {
-    private const long EpochMs = 1_764_000_000_000;
     private long _sinceNs;
     private long _baseNs;
     private long _driftPpm;
@@ -71,12 +91,24 @@ internal sealed class SimClock(SimWorld world) : IClock
     public long DriftPpm
     {
         get => _driftPpm;
-        set => (_baseNs, _sinceNs, _driftPpm) = (BootTimeNs, world.NowNs, value);
+        set => (_baseNs, _sinceNs, _driftPpm) = (ElapsedNs, world.NowNs, value);
     }
 
-    public long BootTimeNs => _baseNs + (world.NowNs - _sinceNs) + ((world.NowNs - _sinceNs) * _driftPpm / 1_000_000);
+    /// <summary>How far the time since boot is ahead of the world's time, apart from drift.</summary>
+    public long BootOffsetNs { get; private set; }
 
-    public long WallMs => EpochMs + (BootTimeNs / 1_000_000) + WallOffsetMs;
+    public long BootTimeNs => ElapsedNs + BootOffsetNs;
+
+    public long WallMs => world.EpochMs + (ElapsedNs / 1_000_000) + WallOffsetMs;
+
+    private long ElapsedNs => _baseNs + (world.NowNs - _sinceNs) + ((world.NowNs - _sinceNs) * _driftPpm / 1_000_000);
+
+    /// <summary>Gives a host without a process a new run of its kernel, which has lasted for some time.</summary>
+    public void Boot(long uptimeMs)
+    {
+        BootOffsetNs = (uptimeMs - (ElapsedNs / 1_000_000)) * 1_000_000;
+        KernelId++;
+    }
 }
 
 /// <summary>Runs a node's work in the world; when the node is killed, nothing of it runs any more.</summary>
@@ -131,7 +163,9 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
         world.After(1_000 + world.Random.Next(4_000), () => Run(item));
     }
 
-    public IDisposable PostAfter(long delayNs, IWorkItem item)
+    public IDisposable PostAfter(long delayNs, IWorkItem item) => StartTimer(TimerLimit.Checked(delayNs), item);
+
+    private Timer StartTimer(long delayNs, IWorkItem item)
     {
         var timer = new Timer();
         world.After(delayNs + world.Random.Next(50_000), () =>
@@ -192,7 +226,8 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
             if (!_running) Schedule();
         }
 
-        public void PostAfter(long delayNs, IWorkItem item) => owner.PostAfter(delayNs, new WorkItem(() => Post(item)));
+        public void PostAfter(long delayNs, IWorkItem item) =>
+            owner.StartTimer(delayNs, new WorkItem(() => Post(item)));
 
         public void Dispose()
         {

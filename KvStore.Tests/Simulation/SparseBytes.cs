@@ -8,6 +8,9 @@ internal sealed class SparseBytes
     private const int PageBytes = 4096;
     private byte[]?[] _pages = [];
 
+    /// <summary>The pages that a copy has too. Each is copied before it changes.</summary>
+    private byte[]?[] _shared = [];
+
     public void Read(long offset, Span<byte> buffer)
     {
         for (; !buffer.IsEmpty; Advance(ref offset, ref buffer))
@@ -33,12 +36,16 @@ internal sealed class SparseBytes
     public void ClearFrom(long offset)
     {
         for (var page = (offset + PageBytes - 1) / PageBytes; page < _pages.Length; page++) _pages[page] = null;
-        PageAt(offset)?.AsSpan((int)(offset % PageBytes)).Clear();
+        if (PageAt(offset) is not null) OwnPageAt(offset).AsSpan((int)(offset % PageBytes)).Clear();
     }
 
     public void FlipBit(long offset, int bit) => OwnPageAt(offset)[offset % PageBytes] ^= (byte)(1 << bit);
 
-    public SparseBytes Copy() => new() { _pages = Array.ConvertAll(_pages, page => page?.ToArray()) };
+    public SparseBytes Copy()
+    {
+        _shared = [.. _pages];
+        return new() { _pages = [.. _pages], _shared = _shared };
+    }
 
     private static int PartLength(long offset, int length) => (int)Math.Min(length, PageBytes - (offset % PageBytes));
 
@@ -55,6 +62,7 @@ internal sealed class SparseBytes
     {
         var page = (int)(offset / PageBytes);
         if (page >= _pages.Length) Array.Resize(ref _pages, Math.Max(page + 1, 2 * _pages.Length));
+        if (page < _shared.Length && _pages[page] == _shared[page]) _pages[page] = _pages[page]?.ToArray();
         return _pages[page] ??= new byte[PageBytes];
     }
 }

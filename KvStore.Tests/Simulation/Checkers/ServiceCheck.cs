@@ -3,7 +3,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>While nothing fails, every request with time enough is answered, also during membership changes.</summary>
-internal sealed class ServiceCheck : IHistoryCheck
+/// <param name="isExcused">Whether requests may fail in a period, which is given in milliseconds.</param>
+internal sealed class ServiceCheck(Func<long, long, bool>? isExcused = null) : IHistoryCheck
 {
     private const int EnoughMs = 1_000;
 
@@ -24,5 +25,6 @@ internal sealed class ServiceCheck : IHistoryCheck
         error is not (KvError.IdReused or KvError.IdExpired)
             && (outcome == Outcome.Unknown || (outcome != Outcome.Applied && error is not (KvError.ConditionFailed or KvError.ShuttingDown)));
 
-    private static bool IsDue(long invokedNs, int timeoutMs) => invokedNs >= BootstrappedNs && timeoutMs >= EnoughMs;
+    private bool IsDue(long invokedNs, int timeoutMs) => invokedNs >= BootstrappedNs && timeoutMs >= EnoughMs
+        && isExcused?.Invoke(invokedNs / 1_000_000, (invokedNs / 1_000_000) + timeoutMs) != true;
 }

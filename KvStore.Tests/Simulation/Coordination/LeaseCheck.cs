@@ -19,7 +19,8 @@ internal sealed class LeaseCheck(PartitionModel model, List<HeldLease> held, Fau
             if (WhyEarly(end) is { } reason) yield return $"lease {end.Lease.Id:x16} ({end.Lease.TtlMs} ms) has expired at {end.AtMs} ms, {reason}";
         foreach (var (lease, untilMs) in model.Ends.Select(end => (end.Lease, end.AtMs)).Concat(model.Leases.Values.Select(lease => (lease, nowMs))))
         {
-            for (var (fromMs, forMs) = (lease.RenewedMs, lease.TtlMs + EndsWithinMs); fromMs + forMs < untilMs; fromMs += 1_000)
+            for (var (fromMs, forMs) = (lease.RenewedMs, lease.TtlMs + EndsWithinMs); fromMs + forMs < untilMs;
+                fromMs = faults.NextLived(fromMs + 1_000))
             {
                 if (faults.IsCalm(fromMs, fromMs + forMs) && !hasElection(fromMs, fromMs + forMs))
                     yield return $"lease {lease.Id:x16} ({lease.TtlMs} ms) was last renewed at {lease.RenewedMs} ms, and still exists at {fromMs + forMs} ms";

@@ -60,6 +60,7 @@ internal sealed class PartitionModel(Func<string, ulong, bool> wasSeen)
         var id = header.HasId ? $"{new IdempotencyId(EntryId.Read(entry.Payload).Id.ToArray())}" : null;
         if (id is not null && Outcomes.ContainsKey(id)) return;
         var (records, leases, nowMs) = (_records, Leases, header.Ticks >> 16);
+        if (id is not null && IdempotencyId.EndOf(EntryId.Read(entry.Payload).Id) <= nowMs) return;
         var (error, returned) = (KvError.None, new List<(long?, string?)>());
         _changes = [];
         foreach (var operation in SentLog.OperationsOf(entry.Payload))

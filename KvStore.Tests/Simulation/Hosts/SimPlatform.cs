@@ -25,7 +25,7 @@ internal sealed class SimPlatform(SimCluster cluster, SimProcess process, Prng r
     {
         var due = new TaskCompletionSource();
         using var cancellation = stop.Register(() => due.TrySetCanceled(stop));
-        process.After(delay.Ticks * TimeSpan.NanosecondsPerTick, () => due.TrySetResult());
+        process.After(TimerLimit.Checked(delay.Ticks * TimeSpan.NanosecondsPerTick), () => due.TrySetResult());
         await due.Task;
     }
 

@@ -136,6 +136,24 @@ internal enum FaultKind
 
     /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move in progress.</summary>
     PowerCutInMove,
+
+    /// <summary>
+    /// No fault: all clocks move forward by <see cref="Fault.Amount"/> seconds. Only aged seeds have this and the
+    /// following kinds.
+    /// </summary>
+    Skip,
+
+    /// <summary>The same within the node's next write to its disk, so that a work item sees the time pass.</summary>
+    SkipInWrite,
+
+    /// <summary>The host sleeps while others run. Halfway, <see cref="Fault.Amount"/> seconds are skipped.</summary>
+    Suspension,
+
+    /// <summary>
+    /// The host loses power, and boots with a wall clock that is <see cref="Fault.Amount"/> seconds behind, or at 1970
+    /// if that is 0. The clock is corrected at the end.
+    /// </summary>
+    StaleBoot,
 }
 
 /// <summary>One fault of a plan.</summary>
@@ -147,7 +165,7 @@ internal enum FaultKind
 internal readonly record struct Fault(int AtMs, int DurationMs, FaultKind Kind, int Node, int Other = 0, int Amount = 0)
 {
     /// <summary>Whether an operator does it on purpose. Such a change weakens no guarantee.</summary>
-    public bool IsPlanned => Kind is FaultKind.Move or FaultKind.ChangeMembers or FaultKind.Flush;
+    public bool IsPlanned => Kind is FaultKind.Move or FaultKind.ChangeMembers or FaultKind.Flush or FaultKind.Skip;
 
     /// <summary>Happens to <see cref="Node"/>.</summary>
     public bool IsOfOneNode => Kind is not (FaultKind.Move or FaultKind.ChangeMembers or FaultKind.PowerCutInMove);

@@ -9,6 +9,9 @@ internal static class FaultPlan
 {
     private static readonly int[] SayWhat = [0, (int)RaftMessageType.Vote, (int)RaftMessageType.VoteReply, (int)RaftMessageType.AppendReply];
 
+    /// <summary>The kinds that it draws from.</summary>
+    public static FaultKind[] Kinds { get; } = [.. Enum.GetValues<FaultKind>().Where(kind => kind < FaultKind.Skip)];
+
     /// <param name="random">A separate stream, so that the clients' plan stays the same whatever faults there are.</param>
     /// <param name="nodes">How many there are.</param>
     /// <param name="durationMs">The duration of the run.</param>
@@ -31,17 +34,15 @@ internal static class FaultPlan
 
     private static List<FaultKind> DrawKinds(Prng random, int nodes)
     {
-        var all = Enum.GetValues<FaultKind>();
-
         // With three nodes, every partition stays on all of them.
         var change = nodes > 3 && random.Chance(1, 2) ? FaultKind.Move : FaultKind.ChangeMembers;
 
         // With only operator actions, nothing may be lost and no client may notice.
         if (random.Chance(1, 12)) return [change];
-        var kinds = all.Where(kind => kind is not (FaultKind.Move or FaultKind.ChangeMembers) && random.Chance(1, 5)).ToList();
+        var kinds = Kinds.Where(kind => kind is not (FaultKind.Move or FaultKind.ChangeMembers) && random.Chance(1, 5)).ToList();
         if (random.Chance(1, 2)) kinds.Add(change);
         else kinds.Remove(FaultKind.PowerCutInMove);
-        if (kinds.Count == 0 && random.Chance(9, 10)) kinds.Add(all[random.Next((int)FaultKind.Move)]);
+        if (kinds.Count == 0 && random.Chance(9, 10)) kinds.Add(Kinds[random.Next((int)FaultKind.Move)]);
 
         // One disk that is given up and one that rots may be the last two that have something. And a Move is not written to the topology record.
         if (kinds.Contains(FaultKind.Move) || kinds.Any(kind => kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot))

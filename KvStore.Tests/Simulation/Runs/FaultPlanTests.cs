@@ -14,9 +14,9 @@ internal sealed class FaultPlanTests
     public void Every_kind_of_fault_occurs_and_no_scenario_has_all()
     {
         var scenarios = Enumerable.Range(1, 200).Select(seed => Scenario.Draw((ulong)seed, DurationMs)).ToList();
-        scenarios.SelectMany(scenario => scenario.Faults).Select(fault => fault.Kind).Distinct().Order().ShouldBe(Enum.GetValues<FaultKind>());
+        scenarios.SelectMany(scenario => scenario.Faults).Select(fault => fault.Kind).Distinct().Order().ShouldBe(FaultPlan.Kinds);
         scenarios.SelectMany(scenario => scenario.Operations).Distinct().Order().ShouldBe(Enum.GetValues<Operation>());
-        scenarios.Max(scenario => scenario.Faults.Select(fault => fault.Kind).Distinct().Count()).ShouldBeLessThan(Enum.GetValues<FaultKind>().Length / 2);
+        scenarios.Max(scenario => scenario.Faults.Select(fault => fault.Kind).Distinct().Count()).ShouldBeLessThan(FaultPlan.Kinds.Length / 2);
         scenarios.Select(scenario => scenario.Nodes).Distinct().Order().ShouldBe([3, 4, 5]);
     }
 

@@ -6,6 +6,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Hosts;
 
 namespace KvStore.Tests.Simulation.Runs;
@@ -27,6 +28,7 @@ internal sealed class Nemesis
     private readonly SimCluster _cluster;
     private readonly NetworkFaults _network;
     private readonly DiskFaults _disks;
+    private readonly AgeFaults _age;
     private readonly SimOperator _operator;
     private readonly int[] _downReasons = new int[Topology.MaxMembers];
     private readonly int[] _failedStarts = new int[Topology.MaxMembers];
@@ -42,6 +44,7 @@ internal sealed class Nemesis
         _cluster = cluster;
         _network = new NetworkFaults(cluster, hosts);
         _disks = new DiskFaults(cluster);
+        _age = new AgeFaults(cluster);
         _operator = new SimOperator(cluster, Say);
         cluster.Failed = (node, cause) =>
         {
@@ -120,6 +123,8 @@ internal sealed class Nemesis
         var active = new ActiveFault(fault, _cluster.World.NowNs + (lastsMs * NsPerMs));
         _active.Add(active);
         if (fault.Kind == FaultKind.PowerCutInStart) GoDown(fault.Node, crash: false, 10);
+        if (fault.Kind == FaultKind.StaleBoot) GoDown(fault.Node, crash: true, AgeFaults.BootMs);
+        _age.Begin(active);
         _network.Begin(active);
         _disks.Begin(active);
         Act(active);
@@ -147,7 +152,7 @@ internal sealed class Nemesis
             case FaultKind.KillStorm:
                 KillAgain(active);
                 break;
-            case FaultKind.Pause when _cluster.IsUp(node):
+            case FaultKind.Pause or FaultKind.Suspension when _cluster.IsUp(node):
                 _cluster.SchedulerOf(node).Pause();
                 break;
             case FaultKind.Leave when _cluster.IsUp(node):
@@ -188,6 +193,7 @@ internal sealed class Nemesis
     {
         if (!active.TryEnd()) return;
         _active.Remove(active);
+        _age.End(active);
         _network.End(active);
         _disks.End(active);
         var (fault, node) = (active.Fault, active.Fault.Node);
@@ -196,7 +202,7 @@ internal sealed class Nemesis
             case FaultKind.HungWal:
                 GoDown(node, crash: true, fault.Amount);
                 break;
-            case FaultKind.Pause when _cluster.SchedulerOf(node).Paused:
+            case FaultKind.Pause or FaultKind.Suspension when _cluster.SchedulerOf(node).Paused:
                 _cluster.SchedulerOf(node).Continue();
                 break;
             case FaultKind.WallClock:

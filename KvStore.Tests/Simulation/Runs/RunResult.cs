@@ -1,3 +1,4 @@
+using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
 
@@ -39,6 +40,8 @@ internal sealed record RunResult(
     public int Conflicts { get; init; }
 
     public CoordinationCounts Coordination { get; init; }
+
+    public AgeCounts Age { get; init; }
 
     public EtcdCounts Etcd { get; init; }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Tests.Simulation.Ageing;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -27,7 +28,7 @@ internal sealed record Scenario
     public required NodeOptions Options { get; init; }
 
     /// <summary>The GC horizons rise during the run.</summary>
-    public bool DropsDead => Options.GcHorizonIntervalMs < DurationMs;
+    public bool DropsDead => Options.GcHorizonIntervalMs < DurationMs || AgePlan.IsFor(Seed);
 
     /// <summary>Whether history is on, and the etcd keys have clients: in the seeds from 1,000,000 to 1,999,999.</summary>
     public bool HasEtcd => Seed / EtcdSeeds == 1;
@@ -56,7 +57,8 @@ internal sealed record Scenario
     {
         get
         {
-            var wrong = Faults.Where(fault => fault.Kind == FaultKind.WallClock).Select(fault => fault.Node).Distinct().Count();
+            var wrong = Faults.Where(fault => fault.Kind is FaultKind.WallClock or FaultKind.StaleBoot)
+                .Select(fault => fault.Node).Distinct().Count();
             if (wrong > (Nodes - 1) / 2 || Faults.Any(fault => fault.Kind == FaultKind.Drift)) return null;
             return wrong == 0 ? 0 : Options.MaxClockSkewMs;
         }
@@ -101,6 +103,7 @@ internal sealed record Scenario
             Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
         if (scenario.HasEtcd && seed % 3 == 0) scenario = scenario with { Options = scenario.Options with { EtcdHistoryMs = 2_000 } };
+        if (AgePlan.IsFor(seed)) return AgePlan.ApplyTo(scenario, random.Fork());
         if (SitePlan.IsFor(seed)) return SitePlan.ApplyTo(scenario, random.Fork());
         return SlowPlan.IsFor(seed) ? SlowPlan.ApplyTo(scenario, random.Fork()) : scenario;
     }

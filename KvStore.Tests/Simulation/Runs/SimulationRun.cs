@@ -7,6 +7,7 @@ using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Checkers;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
@@ -24,6 +25,7 @@ internal sealed class SimulationRun : IDisposable
 
     private const long NsPerMs = 1_000_000;
     private const long LookEveryNs = 10 * NsPerMs;
+    private const long QuietLookEveryNs = 200 * NsPerMs;
     private const ulong MaxStaleAtRestMs = 1_000;
     private const long GatherAfterNs = 1_000 * NsPerMs;
     private const long RestWithinNs = 60_000 * NsPerMs;
@@ -44,6 +46,8 @@ internal sealed class SimulationRun : IDisposable
     private readonly EtcdChecker _etcd;
     private readonly EtcdClients _etcdClients;
     private readonly bool _hasWrongClock;
+    private readonly AgedRun? _aged;
+    private FaultTimes _faults = FaultTimes.Unknown;
 
     private SimulationRun(Scenario scenario)
     {
@@ -62,6 +66,7 @@ internal sealed class SimulationRun : IDisposable
             SentEntries.Read(type, body, _onEntrySent);
             _nemesis.OnSent(from, type, body);
         };
+        if (AgePlan.IsFor(scenario.Seed)) _aged = new AgedRun(_cluster, new Prng(scenario.Seed ^ 0xA6ED), Note);
         _coordination = new CoordinationChecker(_cluster);
         _coordinating = new CoordinationClients(_cluster, _coordination.History, new Prng(scenario.Seed ^ 0xC00_4D17));
         _etcd = new EtcdChecker(_cluster);
@@ -94,8 +99,9 @@ internal sealed class SimulationRun : IDisposable
         {
             Look();
             _cluster.Bootstrap(_scenario.Nodes, _scenario.Partitions);
+            _aged?.Begin();
             _nemesis.Plan(_scenario.Faults);
-            var faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs);
+            _faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs, _cluster.World);
             foreach (var client in _clients) client.Start();
             _coordinating.Start();
             if (_scenario.HasEtcd) _etcd.Rows.Record();
@@ -107,11 +113,13 @@ internal sealed class SimulationRun : IDisposable
             _coordinating.Stop();
             _etcdClients.Stop();
             _nemesis.HealAll();
+            _aged?.ReturnAbsentMembers();
             _healedNs = _cluster.World.NowNs;
             replicas = Rest();
             if (replicas.Count > 0)
-                _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(faults, _scenario.ClockErrorMs)]);
+                _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(_faults, _scenario.ClockErrorMs)]);
             if (replicas.Count > 0 && _scenario.HasEtcd) _violations.AddRange(_etcd.Check(_etcdClients.Followers, _scenario.Faults.IsEmpty));
+            if (replicas.Count > 0) _aged?.CheckAtRest(_coordinating.Watchers);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
@@ -282,7 +290,7 @@ internal sealed class SimulationRun : IDisposable
     private void Look()
     {
         LookNow();
-        _cluster.World.After(LookEveryNs, Look);
+        _cluster.World.After(_aged is { IsAtRest: true } ? QuietLookEveryNs : LookEveryNs, Look);
     }
 
     private void LookNow()
@@ -311,7 +319,7 @@ internal sealed class SimulationRun : IDisposable
         var checks = (IHistoryCheck[])
             [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(),
                 new StalenessCheck(), new AtomicityCheck(), new TimeToLiveCheck(), new PageCheck(), new ReplicaOrderCheck(), new AckedByCheck(_acknowledged),
-                new ServiceCheck()];
+                new ServiceCheck(_faults.IsNearSkip)];
         foreach (var check in checks)
             foreach (var problem in check.Check(history).Take(3)) _violations.Add(new Violation(check.Name, problem));
         return new RunResult(
@@ -326,6 +334,7 @@ internal sealed class SimulationRun : IDisposable
             Merged = _merges.Merged.Count,
             ToldLater = _history.ToldLater,
             Coordination = CoordinationCounts.Of(_coordination),
+            Age = _aged?.Counts ?? default,
             Etcd = _etcd.Counts,
             Operations = [.. (_cluster.Topology?.Operations ?? []).Select(each => $"{(each.IsReturn ? "Return" : each.Kind)} {each.Result}")],
             Detached = history.Writes.Count(w => w.IsDetached),

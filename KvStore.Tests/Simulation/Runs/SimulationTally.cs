@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
 
@@ -29,9 +30,13 @@ internal sealed class SimulationTally
 
     public SortedDictionary<string, int> Operations { get; } = new(StringComparer.Ordinal);
 
+    public IReadOnlyDictionary<FaultKind, int> Faults => _faults;
+
     public int Runs { get; private set; }
 
     public EtcdCounts Etcd { get; private set; }
+
+    public AgeCounts Age { get; private set; }
 
     public int Failed { get; private set; }
 
@@ -56,6 +61,7 @@ internal sealed class SimulationTally
         _conflicts += result.Conflicts;
         _steps += result.Steps;
         _coordination = _coordination.Plus(result.Coordination);
+        Age = Age.Plus(result.Age);
         Etcd = Etcd.Plus(result.Etcd);
         foreach (var operation in result.Operations) Operations[operation] = Operations.GetValueOrDefault(operation) + 1;
         foreach (var (kind, count) in result.Faults) _faults[kind] = _faults.GetValueOrDefault(kind) + count;
@@ -79,7 +85,7 @@ internal sealed class SimulationTally
         if (_conflicts == 0 || _merged == _conflicts) yield return $"{_merged} writes merged, {_conflicts} of them in conflict";
         if (_fragments < 100L * Runs) yield return $"only {_fragments} fragments of large frames";
         if (!_coordination.IsEnoughFor(Runs)) yield return $"only {_coordination}";
-        foreach (var kind in Enum.GetValues<FaultKind>())
+        foreach (var kind in FaultPlan.Kinds)
             if (!_faults.ContainsKey(kind)) yield return $"no {kind}";
     }
 
@@ -95,6 +101,7 @@ internal sealed class SimulationTally
             + $"{_cut} fast ones acknowledged and cut, {_detached} taken without a primary, {_merged} merged, {_conflicts} of them in conflict; reads: "
             + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
         text.AppendLine(CultureInfo.InvariantCulture, $"coordination: {_coordination}");
+        if (Age.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"age: {Age}");
         if (Etcd.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"etcd: {Etcd}");
         text.AppendLine(CultureInfo.InvariantCulture, $"operations: {string.Join(", ", Operations.Select(each => $"{each.Key} {each.Value}"))}");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");

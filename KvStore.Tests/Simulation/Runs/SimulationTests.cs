@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using KvStore.Core.Ring;
 using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Simulation.Ageing;
 using NUnit.Framework;
 using Shouldly;
 
@@ -19,6 +21,7 @@ internal sealed class SimulationTests
     private const int DefaultSeeds = 100;
     private const int EtcdSeeds = 30;
     private const int SiteSeeds = 12;
+    private const int AgedSeeds = 3;
 
     [Test]
     [Slow]
@@ -43,6 +46,21 @@ internal sealed class SimulationTests
     {
         var operations = TallyOfCleanRuns(SitePlan.FirstSeed, SiteSeeds).Operations;
         foreach (var needed in (string[])["Retire Done", "Retire Cancelled", "Return Done", "Rebalance Done", "Join Done"]) operations.ShouldContainKey(needed);
+    }
+
+    [Test]
+    [Slow]
+    public void Keeps_every_guarantee_with_age()
+    {
+        var tally = TallyOfCleanRuns(AgePlan.FirstSeed, AgedSeeds);
+        Enum.GetValues<FaultKind>().Except(FaultPlan.Kinds).ShouldBeSubsetOf(tally.Faults.Keys);
+        tally.Age.Days.ShouldBeGreaterThan(365);
+        tally.Age.Jumps.ShouldBeGreaterThan(AgedSeeds * ClockJumps.MaxCount);
+        tally.Age.DeepStores.ShouldBeGreaterThanOrEqualTo(AgedSeeds * 3);
+        tally.Age.FreedBytes.ShouldBeGreaterThan(AgedSeeds * 3_000_000);
+        tally.Age.Scrubs.ShouldBe(AgedSeeds * 16);
+        tally.Age.RolledBackKeys.ShouldBe(AgedSeeds * 3);
+        tally.Age.QuietHours.ShouldBeGreaterThanOrEqualTo(AgedSeeds);
     }
 
     [Test]
