@@ -62,7 +62,9 @@ internal sealed class LeaderBalancer(
     {
         var roundTripNs = status.Configuration.Voters.Max(voter =>
             peers.TryGetValue(voter.Node, out var peer) && peer.Alive ? peer.RoundTrips.Read(context.NowNs) : 0);
-        Campaign(status, DelayOf(status) + roundTripNs);
+
+        // Just after a suspension, the measured round trip may include all of it.
+        Campaign(status, DelayOf(status) + Math.Min(roundTripNs, TransferTimeoutNs));
     }
 
     /// <summary>Begins a round, in which <see cref="Rebalance"/> is called for each partition that is led here.</summary>
