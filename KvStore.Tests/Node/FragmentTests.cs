@@ -131,6 +131,26 @@ internal sealed class FragmentTests
         lane.Sender.Send(Peer, PeerFrame.ForwardReply, 1, answer, new ClientAddress(1, 1)).ShouldBe(KvError.Unavailable);
     }
 
+    [TestCase(3, true)]
+    [TestCase(40, false)]
+    public void A_host_is_backlogged_while_many_of_its_requests_have_waited_long(int requests, bool isAdmitted)
+    {
+        var (lane, body) = (new Lane(), new byte[Math.Max(20_000, 5 * AppendBytes)]);
+        for (var n = 0; n < requests; n++) lane.TrySend((ulong)n, body, new ClientAddress(1, 1)).ShouldBeTrue();
+        IsBacklogged(host: 1, body.Length).ShouldBeFalse();
+
+        lane.World.RunFor(500_000_000);
+        IsBacklogged(host: 1, body.Length).ShouldBe(!isAdmitted);
+        IsBacklogged(host: 1, 100).ShouldBeFalse();
+        IsBacklogged(host: 2, body.Length).ShouldBeFalse();
+
+        lane.DeliverAll();
+        lane.Arrived.Count.ShouldBe(requests);
+        IsBacklogged(host: 1, body.Length).ShouldBeFalse();
+
+        bool IsBacklogged(ulong host, int bytes) => lane.Sender.IsBacklogged(Peer, new ClientAddress(host, 2), bytes);
+    }
+
     private sealed class BusyTransport(long waitingBytes) : IPeerTransport
     {
         public PeerLane? Taken { get; private set; }
@@ -152,13 +172,15 @@ internal sealed class FragmentTests
 
         public Lane()
         {
-            Sender = new FragmentSender(this, new SimClock(new SimWorld(1)), 7, AppendBytes) { Lost = (_, id) => Lost.Add(id) };
+            Sender = new FragmentSender(this, new SimClock(World), 7, AppendBytes) { Lost = (_, id) => Lost.Add(id) };
             _receiver = new FragmentReceiver(this, (_, _, id, frame) =>
             {
                 Arrived.Add((id, frame.Span.ToArray()));
                 frame.Release();
             });
         }
+
+        public SimWorld World { get; } = new(1);
 
         public FragmentSender Sender { get; }
 

@@ -13,6 +13,10 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
 {
     public const long MaxBytes = 64L << 20;
 
+    /// <summary>A host is backlogged while so many of its requests wait, and one of them for this long.</summary>
+    private const int MinBacklog = 16;
+    private const long MaxWaitNs = 400_000_000;
+
     private const ulong Own = 0;
     private const ulong Clients = 1;
 
@@ -22,6 +26,9 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
 
     /// <summary>The type and request id of every frame in the queue.</summary>
     private readonly HashSet<(PeerFrame Type, ulong RequestId)> _names = [];
+
+    /// <summary>For each host, when its waiting requests arrived (ns since boot).</summary>
+    private readonly Dictionary<ulong, LinkedList<long>> _arrivals = [];
     private FragmentedFrame? _newest;
     private ulong _nextNumber = firstNumber;
     private long _ownBytes;
@@ -39,12 +46,13 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
     public long CapacityFor(in ClientAddress client) => _capacity.CapacityOf(client.Host);
 
     /// <summary>Returns false if the queue is full.</summary>
-    public bool TryAdd(FragmentedFrame frame)
+    public bool TryAdd(FragmentedFrame frame, long nowNs)
     {
         if (frame.Client is { } client)
         {
             if (!_capacity.TryTake(client.Host, frame.Length)) return false;
-            _waiting.Add(() => Begin(frame), long.MaxValue, Clients, client.Host, client.Port);
+            var begin = frame.Name.Type == PeerFrame.Forward ? Track(frame, client.Host, nowNs) : () => Begin(frame);
+            _waiting.Add(begin, long.MaxValue, Clients, client.Host, client.Port);
         }
         else
         {
@@ -93,6 +101,22 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
         while (_begun.TryDequeue(out var frame)) End(frame);
         BytesInFlight = 0;
         return lost;
+    }
+
+    public bool IsBacklogged(ulong host, long nowNs) =>
+        _arrivals.GetValueOrDefault(host) is { Count: >= MinBacklog, First.Value: var oldestNs } && nowNs - oldestNs > MaxWaitNs;
+
+    /// <summary>Counts a request as waiting, and returns the action that begins it.</summary>
+    private Action Track(FragmentedFrame frame, ulong host, long nowNs)
+    {
+        if (!_arrivals.TryGetValue(host, out var arrivals)) _arrivals.Add(host, arrivals = new LinkedList<long>());
+        var arrival = arrivals.AddLast(nowNs);
+        return () =>
+        {
+            arrivals.Remove(arrival);
+            if (arrivals.Count == 0) _arrivals.Remove(host);
+            Begin(frame);
+        };
     }
 
     private void Begin(FragmentedFrame frame)

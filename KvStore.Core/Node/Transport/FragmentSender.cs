@@ -88,6 +88,13 @@ internal sealed class FragmentSender(
             return (int)Math.Max(SmallBytes, (_queues.TryGetValue(to, out var queue) ? queue.CapacityFor(client) : queueBytes) - MaxOverheadBytes);
     }
 
+    /// <summary>Whether a request of this size would wait too long behind the others of its host.</summary>
+    public bool IsBacklogged(NodeId to, in ClientAddress client, int bytes)
+    {
+        if (bytes <= SmallBytes) return false;
+        lock (_gate) return _queues.TryGetValue(to, out var queue) && queue.IsBacklogged(client.Host, clock.BootTimeNs);
+    }
+
     /// <summary>Whether a large frame waits or is in flight. Then callers need not copy it again.</summary>
     public bool Holds(NodeId to, PeerFrame type, ulong requestId)
     {
@@ -145,7 +152,7 @@ internal sealed class FragmentSender(
             if (!_queues.TryGetValue(to, out var queue)) _queues.Add(to, queue = new FragmentQueue(firstNumber, queueBytes));
             var isHeld = queue.Holds(frame.Name.Type, frame.Name.RequestId);
             var isTooLarge = frame.Length > Limits.FrameBytes;
-            if (isHeld || isTooLarge || !queue.TryAdd(frame))
+            if (isHeld || isTooLarge || !queue.TryAdd(frame, clock.BootTimeNs))
             {
                 frame.Release();
                 return isHeld ? KvError.None : isTooLarge ? KvError.TooLarge : KvError.Overloaded;

@@ -23,6 +23,13 @@ internal sealed class Forwarder(Coordinator coordinator, NodeContext node, Heart
 
     public bool TryForward(RoutedRequest request, NodeId to, NodeId next)
     {
+        // The primary cannot see this wait, so its own admission does not limit it.
+        if (request.IsWrite && node.Fragments.IsBacklogged(next, request.Client, request.BodyBytes))
+        {
+            request.EndWithError(KvError.Overloaded, "too many large writes wait for the connection to the primary");
+            return true;
+        }
+
         var id = Interlocked.Increment(ref _nextForward);
         _forwarded[id] = (request, next);
         if (request.TryForward(node.Fragments, to, next, id, node.NowNs)) return true;

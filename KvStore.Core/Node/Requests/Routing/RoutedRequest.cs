@@ -66,6 +66,8 @@ internal abstract class RoutedRequest
     /// <summary>Whether there is memory for the request. If not, it must be refused.</summary>
     public bool IsKept { get; }
 
+    public int BodyBytes => _body.Length;
+
     public PartitionId Partition { get; }
 
     /// <summary>The partition that its errors name; null if it is not about a single one.</summary>
