@@ -1,3 +1,4 @@
+using KvStore.Tests.Qualification.Hosts;
 using KvStore.Tests.Qualification.Overload;
 using KvStore.Tests.Qualification.Soak;
 using KvStore.Tests.Qualification.Years;
@@ -14,6 +15,8 @@ internal sealed record QualifyOptions(IReadOnlyList<string> Parts, int SoakMinut
     {
         ["years"] = _ => new YearsPart(),
         ["overload"] = _ => new OverloadPart(),
+        ["arm64"] = _ => new Arm64Part(),
+        ["boot"] = _ => new BootPart(),
         ["soak"] = options => new SoakPart(options.SoakMinutes),
     };
 

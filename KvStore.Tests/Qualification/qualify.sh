@@ -2,7 +2,9 @@
 # Installs what the parts of a qualification need, and runs them. build.sh sources it.
 
 # Each part has a function prepare_PART. QualifyOptions has the same list.
-qualification_parts=(years overload soak)
+qualification_parts=(years overload arm64 boot soak)
+
+source KvStore.Tests/Qualification/Hosts/prepare.sh
 
 need_long_lived_clients() {
   need python3 python3
