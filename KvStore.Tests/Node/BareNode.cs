@@ -25,6 +25,7 @@ internal static class BareNode
         LogReads = null!,
         Transport = null!,
         Fragments = null!,
+        ForwardedMemory = new FairShares(NodeContext.MaxForwardedBytes),
         Counters = new NodeCounters(),
         Options = NodeOptions.Default,
         Log = null!,
