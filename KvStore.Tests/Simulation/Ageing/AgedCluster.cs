@@ -1,5 +1,6 @@
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation.Hosts;
 
 namespace KvStore.Tests.Simulation.Ageing;
 
@@ -10,6 +11,11 @@ internal static class AgedCluster
     public const long DayMs = 86_400_000;
 
     public static long TrueMs(this SimCluster cluster) => new SimClock(cluster.World).WallMs;
+
+    /// <summary>Returns a running node. Any member may have been removed after a long suspension.</summary>
+    public static int Contact(this SimCluster cluster) => cluster.Running.First().Self.Value;
+
+    public static SimHost[] RunningHosts(this SimCluster cluster) => [.. cluster.Hosts.Where(one => one.Node != null)];
 
     /// <summary>Skips some time, and then lives for a few heartbeats.</summary>
     public static void Pass(this SimCluster cluster, long ms)
@@ -27,8 +33,8 @@ internal static class AgedCluster
         foreach (var some in operations.Chunk(32))
             foreach (var reply in Array.ConvertAll(some, Send)) cluster.BodyOf(reply);
 
-        SimReply Send(WriteOperation operation) =>
-            cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, [operation]), 30_000);
+        SimReply Send(WriteOperation operation) => cluster.Send(
+            cluster.Contact(), FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, [operation]), 30_000);
     }
 
     /// <summary>Reads keys from a quorum.</summary>
@@ -36,6 +42,6 @@ internal static class AgedCluster
     [
         .. keys.Select(key => new GetKey(key, WireRevision.None)).Chunk(32).SelectMany(some => GetReply.Decode(
             cluster.BodyOf(cluster.Send(
-                1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, some))))),
+                cluster.Contact(), FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, some))))),
     ];
 }

@@ -54,8 +54,8 @@ internal sealed class AgedRun
     {
         if (IsAtRest) return;
         _cluster.World.After(2 * AgedCluster.SecondNs, ReturnAbsentMembers);
-        if (_cluster.IsUp(1) && _cluster.Topology.Members.Any(member => member.Absence.IsAbsent))
-            _cluster.SendChange(1, new ChangeRequest.Rebalance([]));
+        if (_cluster.Running.Any() && _cluster.Topology.Members.Any(member => member.Absence.IsAbsent))
+            _cluster.SendChange(_cluster.Contact(), new ChangeRequest.Rebalance([]));
     }
 
     /// <summary>Call it when all partitions have just been scrubbed.</summary>

@@ -40,7 +40,7 @@ internal sealed class RollbackCheck(SimCluster cluster)
 
         foreach (var (key, value) in good)
         {
-            var read = GetReply.DecodeSingle(cluster.BodyOf(cluster.Get(1, key)));
+            var read = GetReply.DecodeSingle(cluster.BodyOf(cluster.Get(cluster.Contact(), key)));
             if (read.ValueText == value) RestoredKeys++;
             else yield return $"after the rollback, {key} is {read}, and not {value ?? "absent"}";
         }
@@ -51,7 +51,7 @@ internal sealed class RollbackCheck(SimCluster cluster)
     {
         var reader = new KeyHistoryReader(cluster.Topology.Level, cluster.Topology.PartitionCount, request =>
             Task.FromResult(KeyHistoryReply.Decode(
-                cluster.BodyOf(cluster.Send(1, FrameType.KeyHistory, request.Encode)))));
+                cluster.BodyOf(cluster.Send(cluster.Contact(), FrameType.KeyHistory, request.Encode)))));
         var planner = new UndoPlanner(
             reader, keys => Task.FromResult<IReadOnlyList<ReadResult>>(cluster.Read(keys)), cluster.TrueMs());
         try

@@ -25,9 +25,10 @@ internal sealed class ScrubCheck(SimCluster cluster)
 
     private void PassNight()
     {
-        foreach (var host in cluster.Hosts) cluster.Crash(host);
+        var hosts = cluster.RunningHosts();
+        foreach (var host in hosts) cluster.Crash(host);
         cluster.World.Skip(AgedCluster.DayMs * 1_000_000);
-        foreach (var host in cluster.Hosts)
+        foreach (var host in hosts)
         {
             host.Clock.Boot(uptimeMs: 20_000);
             cluster.Start(host);
