@@ -22,6 +22,12 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     /// <summary>The topology version for which the last hour was counted, and when. The next version takes a moment to arrive.</summary>
     private (ulong Version, long AtNs) _counted;
 
+    /// <summary>
+    /// The last report that the cluster took. It is not repeated: in a full list, the unconfirmed reports of several
+    /// nodes would replace each other for ever.
+    /// </summary>
+    private volatile ClockJump? _reported;
+
     public void Register(NodeServices services) => services.Every(NodeServices.SecondNs, Tick, onlyIf: () => coordinator.Heartbeats.KnowsWhoIsDown);
 
     private void Tick()
@@ -48,7 +54,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         new ChangeTopology(change),
         new RequestContext
         {
-            Sink = new RefusalSink(_rebuilds, change),
+            Sink = new OutcomeSink(this, change),
             Id = 0,
             DeadlineNs = coordinator.ThisNode.NowNs + (2 * RoutedChange.TimeoutNs),
         });
@@ -59,7 +65,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         var node = coordinator.ThisNode;
         if (node.Topology.Level.Number < FeatureLevel.ClockJumps || !node.Clock.IsAgreed) return null;
         for (; node.Clock.Unreported.TryPeek(out var seen); node.Clock.Unreported.TryDequeue(out _))
-            if (IfNew(seen with { Witness = node.Self.Value }) is { } report) return report;
+            if (IfNew(seen with { Witness = node.Self.Value }) is { } report && report != _reported) return report;
 
         // The clocks may have been set back while the nodes were down.
         var (logMs, nowMs) = ((long)coordinator.TimeMs, node.Clock.WallMs);
@@ -81,13 +87,14 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         return new ChangeRequest.CountTrial();
     }
 
-    /// <summary>Reports a lack of space. After any other outcome, the next tick finds what is left to do.</summary>
-    private sealed class RefusalSink(RebuildController rebuilds, ChangeRequest change) : IReplySink
+    /// <summary>Notes a lack of space, or a listed jump. Otherwise, the next tick finds what is left to do.</summary>
+    private sealed class OutcomeSink(TopologyController owner, ChangeRequest change) : IReplySink
     {
         public void Reply(ulong requestId, in Answer answer)
         {
             if (answer.Type == FrameType.Error && answer.Error is { Code: KvError.DiskFull } error)
-                rebuilds.OnDiskFull(change, error.Message);
+                owner._rebuilds.OnDiskFull(change, error.Message);
+            if (answer.Type != FrameType.Error && change is ChangeRequest.ReportJump done) owner._reported = done.Jump;
         }
     }
 }
