@@ -93,6 +93,21 @@ internal sealed class QuietClusterTests
     }
 
     [Test]
+    public void A_restarted_node_ends_its_start_with_rare_heartbeats([Range(1, 4)] int seed)
+    {
+        var options = SimCluster.SmallOptions with { HeartbeatMs = 2_000, TimeoutMs = 10_000 };
+        using var cluster = new SimCluster((ulong)seed, 3, 16, options);
+        cluster.World.RunFor(60 * Second);
+        cluster.Crash(3);
+        cluster.World.RunFor((20 * Second) + (seed * Second / 2));
+
+        cluster.Restart(3);
+        cluster.World.RunFor(60 * Second);
+
+        cluster.Running.Select(node => node.Report().State).ShouldNotContain(NodeState.Starting);
+    }
+
+    [Test]
     public void Restarts_neither_delay_nor_repeat_scrubs()
     {
         using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { ScrubIntervalMs = 60_000 }).Led(62 * Second);

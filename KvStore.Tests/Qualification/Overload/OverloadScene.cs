@@ -75,7 +75,7 @@ internal sealed class OverloadScene(Checks checks, KvdCluster cluster, KvClient 
         Check(
             $"the excess is refused as overloaded, and nothing else fails ({refused} of {heavy.Length})",
             refused > 0 && acknowledged + refused == heavy.Length, Tally(heavy));
-        var late = heavy[^(5 * HeavyPerSecond)..].Count(IHeavyWriter.Acknowledged);
+        var late = heavy.AsSpan(^(5 * HeavyPerSecond)).Count(IHeavyWriter.Acknowledged);
         Check($"writes still succeed in the last five seconds ({late})", late > 0);
         var succeeded = lightAnswers.Count(IHeavyWriter.Acknowledged);
         Check(

@@ -26,7 +26,7 @@ internal sealed class HealthReporter(
     NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks watermarks,
     Func<TopologyReply> topology, Func<MoveReport> moves, OrphanStore orphans)
 {
-    /// <summary>A replica counts as up to date if its data is not older than this.</summary>
+    /// <summary>A replica counts as up to date if its data is not older than this, or than four heartbeats.</summary>
     private const long FreshMs = 1_000;
 
     /// <summary>A probe on a disk with longer syncs would often delay a vote or a write.</summary>
@@ -308,9 +308,10 @@ internal sealed class HealthReporter(
     /// </summary>
     private bool IsUpToDate(long nowNs)
     {
+        var freshMs = Math.Max(FreshMs, 4L * context.Options.HeartbeatMs);
         foreach (var held in replicaMap.All)
         {
-            if (Staleness.BoundMs(held.Status.BaseNs(), nowNs) is { } bound && bound < FreshMs) continue;
+            if (Staleness.BoundMs(held.Status.BaseNs(), nowNs) is { } bound && bound < freshMs) continue;
             if (!heartbeats.KnowsWhoIsDown || ReachableVoters.Of(held.Status.Configuration, heartbeats.IsAlive).IsMajority) return false;
         }
 
