@@ -8,6 +8,9 @@ namespace KvStore.Tests.Simulation.Checkers;
 /// </summary>
 internal sealed class DivergenceCheck : IHistoryCheck
 {
+    /// <summary>The journal keeps a conflict for so long after its merge.</summary>
+    private const long JournalMs = 30 * 86_400_000L;
+
     public string Name => "divergence";
 
     public IEnumerable<string> Check(ObservedHistory history) => Lost(history).Concat(Blind(history));
@@ -33,7 +36,8 @@ internal sealed class DivergenceCheck : IHistoryCheck
             {
                 if (!IsReplaced(write, history)) yield return $"never merged; there is {Describe(record)}: {write}";
             }
-            else if (!write.Expires && (record is null ? !history.MayBeGone(write) : record.Version.Index < merge.At.Index))
+            else if (!write.Expires && end.TimeMs < merge.TimeMs + JournalMs
+                && (record is null ? !history.MayBeGone(write) : record.Version.Index < merge.At.Index))
                 yield return $"merged at {merge.At}, and gone without a trace; there is {Describe(record)}: {write}";
         }
     }

@@ -7,12 +7,13 @@ namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>A merge that was committed.</summary>
 /// <param name="Seen">The last entry that the write's author may have known, as its node says.</param>
-internal readonly record struct ObservedMerge(RecordVersion At, ulong Seen);
+/// <param name="TimeMs">The time of its entry.</param>
+internal readonly record struct ObservedMerge(RecordVersion At, ulong Seen, long TimeMs = 0);
 
 /// <summary>Listens to what primaries replicate: where in its log each partition has merged which fast write.</summary>
 internal sealed class MergeChecker
 {
-    private readonly Dictionary<(PartitionId Partition, LogIndex Index, Term Term), MergeHead> _logged = [];
+    private readonly Dictionary<(PartitionId Partition, LogIndex Index, Term Term), (MergeHead, long)> _logged = [];
     private readonly Dictionary<(ushort Partition, ushort Node, ulong Ticks), ObservedMerge> _merged = [];
 
     /// <summary>The first committed merge of each write. Later ones are repeats.</summary>
@@ -21,7 +22,9 @@ internal sealed class MergeChecker
     /// <summary>A primary sends an entry.</summary>
     public void OnSent(PartitionId partition, LogIndex index, Term term, ReadOnlySpan<byte> payload)
     {
-        if (payload[0] == (byte)EntryKind.Merge) _logged[(partition, index, term)] = MergeHead.Read(payload);
+        if (payload[0] == (byte)EntryKind.Merge)
+            _logged[(partition, index, term)] =
+                (MergeHead.Read(payload), HybridTime.MsOf(EntryHeader.Read(payload).Ticks));
     }
 
     /// <summary>Looks at which of the merges are committed.</summary>
@@ -29,13 +32,13 @@ internal sealed class MergeChecker
     {
         if (_logged.Count == 0) return;
         var replicas = running.SelectMany(node => node.Replicas).ToLookup(replica => replica.Id);
-        foreach (var (place, write) in _logged.OrderBy(merge => merge.Key.Index).ToList())
+        foreach (var (place, (write, timeMs)) in _logged.OrderBy(merge => merge.Key.Index).ToList())
         {
             if (replicas[place.Partition].FirstOrDefault(replica => Knows(replica.Raft, place.Index, place.Term)) is not { Raft.Log: var log }) continue;
             _logged.Remove(place);
             if (log.TermAt(LogIndex.Max(place.Index, log.SnapshotIndex)) == place.Term)
                 _merged.TryAdd((place.Partition.Value, write.Node.Value, write.Time),
-                    new ObservedMerge(new RecordVersion(place.Term.Value, place.Index.Value), write.Seen.Value));
+                    new(new RecordVersion(place.Term.Value, place.Index.Value), write.Seen.Value, timeMs));
         }
     }
 

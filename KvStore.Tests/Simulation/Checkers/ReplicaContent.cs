@@ -8,6 +8,9 @@ internal sealed record ReplicaContent(ushort Partition, ushort Node, RecordVersi
     /// <summary>What the cluster keeps for itself, as text.</summary>
     public IReadOnlyDictionary<string, string> System { get; init; } = new Dictionary<string, string>();
 
+    /// <summary>The time of its log, or 0 if it is unknown.</summary>
+    public long TimeMs { get; init; }
+
     /// <summary>The journal of conflicts.</summary>
     public IReadOnlySet<LostWrite> Journal { get; init; } = new HashSet<LostWrite>();
 }

@@ -34,7 +34,7 @@ internal static class FinalState
         var (own, journal) = ReadSystem(store);
         return new ReplicaContent(partition.Value, node.Value, new RecordVersion(applied.Term.Value, applied.Index.Value),
             records)
-        { System = own, Journal = journal };
+        { System = own, Journal = journal, TimeMs = applied.TimeMs };
     }
 
     private static (Dictionary<string, string> Records, HashSet<LostWrite> Journal) ReadSystem(PartitionStore store)
