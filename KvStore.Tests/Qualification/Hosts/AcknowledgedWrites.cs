@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text;
 using KvStore.Protocol.Client;
@@ -36,7 +37,7 @@ internal sealed class AcknowledgedWrites(Checks checks, string connection, int v
     /// <param name="fault">It runs at that point, while the writes continue.</param>
     public async Task<string[]> WriteAsync(int count, Action? fault = null)
     {
-        await using var client = await ConnectAsync(Options);
+        await using var client = await ConnectAsync();
         var members = (await client.TopologyAsync(cancellation: stop)).Members;
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var primaries = new ConcurrentQueue<ushort>();
@@ -104,14 +105,15 @@ internal sealed class AcknowledgedWrites(Checks checks, string connection, int v
     }
 
     /// <summary>Retries, because a node learns of a new token a moment after its creation.</summary>
-    private async Task<KvClient> ConnectAsync(KvClientOptions options)
+    private async Task<KvClient> ConnectAsync()
     {
         Task<KvClient> attempt = null!;
+        var waited = Stopwatch.StartNew();
         await Eventually.HoldsAsync(async () =>
         {
-            await Task.WhenAny(attempt = KvClient.ConnectAsync(options, stop));
-            return attempt.Exception?.InnerException is not KvException;
-        }, what: "a client connects");
+            await Task.WhenAny(attempt = KvClient.ConnectAsync(Options, stop));
+            return !attempt.IsFaulted || waited.Elapsed > Options.Timeout;
+        });
         return await attempt;
     }
 

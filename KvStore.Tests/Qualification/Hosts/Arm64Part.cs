@@ -35,13 +35,13 @@ internal sealed class Arm64Part : IPart
         await steps.MoveDirectoryAsync(x86, arm);
         await steps.LeadAsync();
         await steps.UseListenersAsync();
+        await steps.KillAsync();
         foreach (var (writer, reader) in new[] { (arm, x86), (x86, arm) })
         {
             steps.ExchangeValues(writer, reader);
             await steps.ExchangeSnapshotAsync(writer, reader);
         }
 
-        await steps.KillAsync();
         writes.CheckScrub("a scrub finds equal replicas on both architectures", cluster["n2"].LocalSocket);
         await steps.MoveDirectoryAsync(arm, x86);
         checks.Summary = $"{writes.Count} acknowledged writes in a mixed cluster";
@@ -94,9 +94,15 @@ internal sealed class Arm64Part : IPart
         {
             var loops = new ProcessRunner("sh", "-c", HostSize.CountLoops($"{Node.Id}")).Output().Trim();
             checks.Check($"arm64 runs {HostSize.Of(1).Loops} event loops", loops == $"{HostSize.Of(1).Loops}", loops);
-            foreach (var other in cluster.Nodes.Skip(1))
-                KvdCluster.Retry(() => other.LocalSocket, "node", "drain", other.Name);
-            var primaries = await writes.WriteAsync(300);
+
+            // A handover from the first node may reach the second after its drain has ended.
+            await Eventually.HoldsAsync(async () =>
+            {
+                foreach (var other in cluster.Nodes.Skip(1))
+                    KvdCluster.Retry(() => other.LocalSocket, "node", "drain", other.Name);
+                return await writes.WriteAsync(100) is ["n1"];
+            }, what: "only n1 leads");
+            var primaries = await writes.WriteAsync(200);
             checks.Check("arm64 orders all writes as the primary", primaries is ["n1"], string.Join(' ', primaries));
             await writes.CheckReplicaAsync("x86-64 replicates from arm64", cluster["n2"].Endpoint);
         }
@@ -147,7 +153,7 @@ internal sealed class Arm64Part : IPart
             writes.CheckExport(
                 $"{reader.Name} reads a snapshot of {writer.Name}",
                 reader.Kvctl(socket, "snapshot", "export", file, AcknowledgedWrites.Prefix));
-            var prefix = $"{AcknowledgedWrites.Prefix}1";
+            var prefix = $"{AcknowledgedWrites.Prefix}{writer.Name}/";
             writer.Kvctl(socket, "delete", "--prefix", prefix, "--yes");
             Eventually.Holds(() => cluster.Operate("scan", prefix, "--count", "--nearest"), scan => scan.Out == "0\n");
             reader.Kvctl(socket, "snapshot", "restore", file, "--merge", "--prefix", prefix);

@@ -32,7 +32,10 @@ internal sealed class BootPart : IPart
         checks.Summary = $"{writes.Count} acknowledged writes across an upgrade, a reboot and a power cut";
     }
 
-    /// <summary>Returns the files that all nodes share. The long timeout suits an emulated processor.</summary>
+    /// <summary>
+    /// Returns the files that all nodes share. The long timeout suits an emulated processor. With a heartbeat of a
+    /// second, a node of 0.4.0 may report for ever that it is starting.
+    /// </summary>
     private static string[] Configure(string directory, GuestPeer first, GuestPeer second)
     {
         var (settings, secret) = ($"{directory}/kvd.conf", $"{directory}/cluster.secret");
@@ -43,7 +46,7 @@ internal sealed class BootPart : IPart
             members = {first.Endpoint}, {second.Endpoint}, {GuestEndpoint}
             partitions = 16
             [replication]
-            heartbeat = 1s
+            heartbeat = 250ms
             timeout = 10s
             [storage]
             wal_segment = 4MiB
@@ -58,8 +61,6 @@ internal sealed class BootPart : IPart
         {
             guest.PowerOn();
             checks.Log($"booted {guest.Run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -r)")}");
-            first.Start($"{Released}/kvd");
-            second.Start($"{Released}/kvd");
             guest.Run("dpkg -i /srv/kvd.deb");
             RequireUnit("the package of 0.4.0 starts its unit", $"{Released}/kvd");
             guest.Run("""
@@ -67,6 +68,8 @@ internal sealed class BootPart : IPart
                 cp /srv/kvd.conf /etc/kvd
                 systemctl restart kvd
                 """);
+            first.Start($"{Released}/kvd");
+            second.Start($"{Released}/kvd");
             AwaitCluster();
             return Operate("token", "create", "writer", "--role", "write");
         }
@@ -106,7 +109,7 @@ internal sealed class BootPart : IPart
             guest.Run($"""
                 systemctl stop {Timers}
                 install -d -o kvd /srv/remote
-                echo REMOTE=/srv/remote > /etc/default/kvd-snapshot
+                echo REMOTE=:local:/srv/remote > /etc/default/kvd-snapshot
                 systemctl restart kvd-snapshot-copy.service
                 rm /etc/default/kvd-snapshot
                 """);

@@ -68,7 +68,10 @@ internal sealed partial class Guest : ITestProcess, IDisposable
     public void PowerOn()
     {
         var offset = Log.Length;
+
+        // With less than a quarter of a processor, the guest misses kvd's own deadlines. So it has priority.
         _qemu = new BackgroundProcess(
+            "nice", "-n", "-10",
             "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Westmere,+rdrand", "-m", "2048", "-nodefaults",
             "-display", "none", "-kernel", _kernel, "-append", KernelOptions,
             "-drive", $"file={_disk},format=raw,if=none,id=root,cache=unsafe", "-device", "nvme,drive=root,serial=root",
