@@ -105,8 +105,8 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
             var begin = next > 0 ? _confirmed[next - 1] : null;
             if (shownMs >= (begin?.ToMs ?? 0) - MarginMs && shownMs <= period.EndMs + MarginMs)
             {
-                // The jumps before the oldest one may have been dropped.
-                var isForgotten = begin is null && _confirmed.Length + _inDowntimes.Length == MaxCount;
+                // The jumps before the oldest one may have been dropped, also for a report that is still unconfirmed.
+                var isForgotten = begin is null && all.Length == MaxCount && _confirmed.Length + _inDowntimes.Length >= MaxCount - 1;
                 var range = isForgotten ? (0, period.EndMs + period.LagMs) : period.RangeOf(shownMs);
                 (earliestMs, latestMs) = (Math.Min(earliestMs, range.Item1), Math.Max(latestMs, range.Item2));
             }

@@ -36,6 +36,9 @@ internal sealed class ClockJumpsTests
         var jumps = Of([.. Enumerable.Range(1, 20).Select(n => (n * 1_000L, (n * 1_000L) + (n % 2 == 0 ? -10 : 10)))]);
         jumps.All.Length.ShouldBe(ClockJumps.MaxCount);
         jumps.RangeOf(1_500_000, 30_000_000).ShouldBe((0, 5_000_000));
+
+        var withUnconfirmed = jumps.With(new ClockJump(25_000_000, 25_010_000) { Witness = 1 });
+        withUnconfirmed.RangeOf(1_500_000, 30_000_000).EarliestMs.ShouldBe(0);
     }
 
     /// <summary>The hosts have booted at 1970, and only the corrections are listed.</summary>
