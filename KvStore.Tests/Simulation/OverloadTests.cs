@@ -106,6 +106,23 @@ internal sealed class OverloadTests
         cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBeTrue();
     }
 
+    /// <summary>If the CPU is the limit, a failback spreads the load.</summary>
+    [TestCase(2, true)]
+    [TestCase(200, false)]
+    public void An_overload_with_a_short_queue_delays_failbacks_only_on_slow_disks(int syncMs, bool failsBack)
+    {
+        using var cluster = WithSyncs(syncMs, syncMs, syncMs);
+        cluster.Kill(3);
+        cluster.World.RunFor(3_000 * Ms);
+        cluster.Restart(3);
+        Send(cluster.WithSyncs(syncMs, syncMs, syncMs), 30, 20, Put(100));
+        var context = cluster[1].Replicas.First().Shard.Context;
+        for (var i = 0; i < 40; i++) cluster.World.After(i * 500 * Ms, () => context.Overload.Note(context.NowNs));
+
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBe(failsBack);
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBeTrue();
+    }
+
     [Test]
     public void Disks_whose_latency_rises_during_an_overload_keep_their_capacity()
     {

@@ -22,6 +22,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Two full batches of the WAL.</summary>
     private const long SaturatedBytes = 2 << 20;
 
+    /// <summary>On a narrow disk, admission keeps the queue below that size. Its wait then shows the backlog.</summary>
+    private const long BacklogSyncNs = 100_000_000;
+
     /// <summary>One full batch of the WAL.</summary>
     private const long ShortQueueBytes = 1 << 20;
 
@@ -50,7 +53,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>Whether load explains long syncs: a node is overloaded, or full batches queue for this disk.</summary>
     public bool IsSaturated { get; private set; }
 
-    /// <summary>Whether full batches have queued for this disk lately. The syncs of an election would wait behind them.</summary>
+    /// <summary>Whether writes have queued for this disk lately. The syncs of an election would wait behind them.</summary>
     public bool HasDiskBacklog { get; private set; }
 
     public LeaderFitness Fitness { get; private set; }
@@ -61,7 +64,8 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         var isOverloaded = isPeerOverloaded || context.Overload.IsSustained(nowNs);
         // A flush follows a large backlog, and keeps the disk busy for longer.
         var lastsNs = (log.PendingBytes > 4 * SaturatedBytes ? 3 : 1) * SlowSyncUnderOverloadNs;
-        if (log.PendingBytes > SaturatedBytes) _backlogUntilNs = Math.Max(_backlogUntilNs, nowNs + lastsNs);
+        var isNarrow = isOverloaded && log.PendingSyncNs(nowNs) > BacklogSyncNs;
+        if (log.PendingBytes > SaturatedBytes || isNarrow) _backlogUntilNs = Math.Max(_backlogUntilNs, nowNs + lastsNs);
         if (isOverloaded) _overloadedUntilNs = nowNs + SlowSyncUnderOverloadNs;
         HasDiskBacklog = nowNs < _backlogUntilNs;
         IsSaturated = HasDiskBacklog || nowNs < _overloadedUntilNs;
