@@ -57,7 +57,7 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
             if (earliestMs > jump.FromMs + MarginMs) continue;
             var stepMs = jump.ToMs - jump.FromMs;
             earliestMs = Math.Min(earliestMs, Math.Max(0, earliestMs + stepMs));
-            latestMs = Math.Max(latestMs, Math.Min(latestMs + stepMs, jump.ToMs + LagOf(_confirmed)));
+            latestMs = Math.Max(latestMs, Math.Min(latestMs + stepMs, LatestEndOf(jump, nowMs)));
         }
 
         return (earliestMs, latestMs);
@@ -77,7 +77,7 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
         }
 
         foreach (var jump in _inDowntimes)
-            latestMs = Math.Max(latestMs, Math.Min(logMs + jump.ToMs - jump.FromMs, jump.ToMs + LagOf(_confirmed)));
+            latestMs = Math.Max(latestMs, Math.Min(logMs + jump.ToMs - jump.FromMs, LatestEndOf(jump, nowMs)));
         return latestMs;
     }
 
@@ -95,6 +95,10 @@ internal sealed class ClockJumps(ImmutableArray<ClockJump> all)
     }
 
     private static long LagOf(ClockJump[] jumps) => jumps.Sum(jump => Math.Max(0, jump.ToMs - jump.FromMs));
+
+    /// <summary>The lag may include the correction of a boot at 1970, which would put the end decades ahead.</summary>
+    private long LatestEndOf(ClockJump downtime, long nowMs) =>
+        Math.Min(downtime.ToMs + LagOf(_confirmed), LimitOf(downtime.ToMs, nowMs));
 
     private (long EarliestMs, long LatestMs) RangeInPeriods(long shownMs, long nowMs)
     {

@@ -51,6 +51,16 @@ internal sealed class ClockJumpsTests
         jumps.LatestOfLogTime(shown * 1_000L, 900_000_000).ShouldBeInRange(101_000_000 - 20_000, latestMs);
     }
 
+    /// <summary>Seed 3000086: one boot at 1970 was corrected while the nodes ran, and another while they were down.</summary>
+    [Test]
+    public void A_correction_in_a_downtime_casts_no_doubt_on_later_times()
+    {
+        var jumps = Of((20, 100_000)).With(new ClockJump(30_000, 110_000_000) { IsInDowntime = true });
+
+        jumps.LatestOfLogTime(90_000_000, 120_000_000).ShouldBe(110_000_000);
+        jumps.RangeOf(25_000, 120_000_000).LatestMs.ShouldBe(110_000_000);
+    }
+
     private static ClockJumps Of(params (long From, long To)[] steps) =>
         steps.Aggregate(ClockJumps.None, (jumps, step) => jumps.With(new ClockJump(step.From * 1_000, step.To * 1_000)));
 }
