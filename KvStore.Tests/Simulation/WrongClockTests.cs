@@ -133,6 +133,28 @@ internal sealed class WrongClockTests
         cluster.Await(cluster.Get(1, "short", ReadConsistency.Quorum)).Value.ShouldBeNull();
     }
 
+    [TestCase(3_650, FrameType.Error)]
+    [TestCase(-3_650, FrameType.WriteReply, Description = "the log proves this clock wrong")]
+    public void Two_nodes_whose_clocks_differ_by_years_leave_no_lasting_record(int aheadDays, FrameType answer)
+    {
+        using var cluster = Started(1);
+        for (var node = 1; node <= 3; node++) cluster.Crash(node);
+        cluster.ClockOf(2).WallOffsetMs = aheadDays * 24L * HourMs;
+        cluster.Restart(1);
+        cluster.Restart(2);
+        cluster.World.RunFor(30 * SecondNs);
+
+        var put = new WriteOperation(WriteKind.Put, "short"u8.ToArray(), "v"u8.ToArray()) { TtlMs = 1_000 };
+        var reply = cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, [put]));
+        cluster.Await(reply).Type.ShouldBe(answer);
+        Put(cluster, "lasting", ttlMs: 0);
+
+        cluster.Restart(3);
+        cluster.World.RunFor(10 * SecondNs);
+        cluster.Await(cluster.Get(1, "short", ReadConsistency.Quorum)).Value.ShouldBeNull();
+        Put(cluster, "short", ttlMs: 1_000);
+    }
+
     /// <summary>No peer can contradict its clock. What it writes in that time must not carry it into the log.</summary>
     [Test]
     public void A_node_that_starts_alone_takes_writes_and_lets_nothing_expire()

@@ -31,6 +31,9 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// <summary>Two medians that differ by no more are no tie.</summary>
     private const long TieMs = 100;
 
+    /// <summary>The most by which a tie may prolong a time to live. It covers a clock that is set to local time.</summary>
+    private const long MaxTtlDelayMs = 24 * 3_600_000;
+
     /// <summary>The greatest time that fits into a timestamp.</summary>
     private const long LargestMs = (1L << 47) - 1;
 
@@ -99,6 +102,13 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// <summary>The start of a time to live: the latest time that may be right. Any thread.</summary>
     public long TtlBeginsMs(ulong logTime) =>
         _isConfirmed ? ExpiryNowMs(logTime) : Math.Max(ExpiryNowMs(logTime), Math.Max(clock.WallMs, BootMs + Volatile.Read(ref _latestMs)));
+
+    /// <summary>
+    /// Whether a tie could make a new record expire days late. It cannot if the log proves the earlier clock wrong, as
+    /// after a boot at 1970. Any thread.
+    /// </summary>
+    internal bool IsTtlInDoubt(ulong logTime) =>
+        !_isConfirmed && HybridTime.MsOf(logTime) - WallMs <= maxSkewMs && TtlBeginsMs(logTime) - WallMs > MaxTtlDelayMs;
 
     /// <summary>Counts only the clocks of the current members from now on. Call it on the thread of <see cref="Observe"/>.</summary>
     /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>

@@ -74,6 +74,9 @@ public enum WriteVerdict : byte
 
     /// <summary>Refused before it had an index: its idempotency id is long-lived, and the partition's ids are at their limit.</summary>
     TooManyIds,
+
+    /// <summary>Refused before it had an index: see <see cref="Runtime.ClusterTime.IsTtlInDoubt"/>.</summary>
+    ClocksDisagree,
 }
 
 /// <summary>The result of a write, for its sender.</summary>

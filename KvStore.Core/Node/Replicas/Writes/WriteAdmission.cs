@@ -41,6 +41,8 @@ internal sealed class WriteAdmission(
         // If its handover is slow, a stopping node would take such a write along, and hide it until its next start.
         if (write.Fast && Context.Leaving) return WriteVerdict.NotPrimary;
         if (write.Fast && ExpiresInHistory(write)) return WriteVerdict.ExpiryInHistory;
+        if (Context.Clock.IsTtlInDoubt(Context.TicksAtStart) && Context.Clock is { IsKnown: true, IsAgreed: true } && Expires(write))
+            return WriteVerdict.ClocksDisagree;
         if (write.IsDetached) return DetachedRefusalOf(write);
         if (raft.Role != RaftRole.Leader || applies.IsHalted || !Context.Clock.IsKnown) return WriteVerdict.NotPrimary;
         if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;

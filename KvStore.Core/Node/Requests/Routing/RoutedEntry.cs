@@ -100,6 +100,11 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
             case WriteVerdict.NoMajority:
                 EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");
                 break;
+            case WriteVerdict.ClocksDisagree:
+                EndWithError(KvError.NoQuorum,
+                    $"the clocks of the running nodes differ by over a day, so {NodeName} refuses writes with a time to live: "
+                    + "set the wrong clock, or start another node");
+                break;
             case WriteVerdict.TimeUnknown:
                 EndWithError(KvError.NoQuorum,
                     $"{NodeName} has not reached its peers since it started, so it cannot trust its clock, and refuses writes with a time to live");
