@@ -111,15 +111,17 @@ internal sealed class OverloadTests
     [TestCase(200, false)]
     public void An_overload_with_a_short_queue_delays_failbacks_only_on_slow_disks(int syncMs, bool failsBack)
     {
-        using var cluster = WithSyncs(syncMs, syncMs, syncMs);
+        using var cluster = WithSyncs(2, 2, 2);
         cluster.Kill(3);
         cluster.World.RunFor(3_000 * Ms);
         cluster.Restart(3);
-        Send(cluster.WithSyncs(syncMs, syncMs, syncMs), 30, 20, Put(100));
         var context = cluster[1].Replicas.First().Shard.Context;
-        for (var i = 0; i < 40; i++) cluster.World.After(i * 500 * Ms, () => context.Overload.Note(context.NowNs));
+        for (var i = 0; i < 50; i++) cluster.World.After(i * 500 * Ms, () => context.Overload.Note(context.NowNs));
+        cluster.World.RunFor(5_000 * Ms);
+        cluster[3].PrimaryCount.ShouldBe(0);
+        Send(cluster.WithSyncs(syncMs, syncMs, syncMs), 30, 20, Put(100));
 
-        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBe(failsBack);
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBe(failsBack, string.Join('\n', cluster.Timeline));
         cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBeTrue();
     }
 
