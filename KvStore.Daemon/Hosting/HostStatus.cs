@@ -30,7 +30,7 @@ internal static class HostStatus
         {
             Backup = backup.Report,
             NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0),
-            Expiries = host.Expiries.WarningsOn(config.NodeName, (long)host.TimeMs),
+            Expiries = host.Expiries.WarningsOn(config.NodeName, (long)host.TokenTimeMs),
         };
     }
 }

@@ -134,7 +134,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public ulong TimeMs => _time.NowMs;
 
-    internal ExpiryMonitor Expiries { get; } = new();
+    public ulong TokenTimeMs => TokenTime.Of(Node?.Coordinator.ThisNode.Clock is { OffsetMs: not null } clock ? clock.WallMs : null, TimeMs);
+
+    public ExpiryMonitor Expiries { get; } = new();
 
     public PeerLinks? Links => Lifecycle.AwaitsAdmission ? null : _runner.Links;
 
@@ -359,7 +361,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     {
         Activity.Sampler.Tick();
         CheckExpiries();
-        if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TimeMs);
+        if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TokenTimeMs);
         Backups.Tick();
         if (Node is { } node) node.Coordinator.Health.Backup = Backups.Read().Report;
     }
@@ -369,7 +371,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         if (Cluster is not { } cluster || _limits is not { } limits || TimeMs == 0) return;
         var tokens = (cluster.Topology.Tokens ?? []).Where(token => token.EndsMs != 0).Select(Expiry.Of);
         var connected = new Lazy<HashSet<string>>(() => [.. limits.UsesOf(cluster).Select(use => use.Name)]);
-        Expiries.Update(tokens.Concat(_listeners?.Expiries ?? []), Activity.RequestsOf, name => connected.Value.Contains(name), (long)TimeMs);
+        Expiries.Update(tokens.Concat(_listeners?.Expiries ?? []), Activity.RequestsOf, name => connected.Value.Contains(name), (long)TokenTimeMs);
     }
 
     /// <summary>The cluster's clock dates the files, so this host's may be wrong.</summary>
@@ -422,6 +424,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         {
             IsChangingKey = cluster.Secrets.Length > 1,
             Uses = _limits!.UsesOf(cluster),
+            TimeMs = Node?.TimeMs > 0 ? TokenTimeMs : 0,
         };
         request.Context.Reply(FrameType.TokensReply, reply.Encode);
     }

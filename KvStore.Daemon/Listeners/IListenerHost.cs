@@ -2,6 +2,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Peers;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
@@ -30,8 +31,13 @@ internal interface IListenerHost
     /// <summary>0 while the store is closed.</summary>
     ulong TopologyVersion { get; }
 
-    /// <summary>The cluster time by which tokens expire, in milliseconds since the Unix epoch. 0 while the store is closed.</summary>
+    /// <summary>The later of the cluster time and the logs' time, in milliseconds since the Unix epoch. 0 while the store is closed.</summary>
     ulong TimeMs { get; }
+
+    /// <summary>See <see cref="TokenTime"/>.</summary>
+    ulong TokenTimeMs { get; }
+
+    ExpiryMonitor Expiries { get; }
 
     /// <summary>The keys with which this node answers TLS.</summary>
     IReadOnlyList<TlsKey> Keys { get; }

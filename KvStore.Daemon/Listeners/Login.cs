@@ -84,9 +84,11 @@ internal sealed class Login
         IListenerHost host, string origin, byte[]? hash, bool isPrivate, ILogger log, out LoginFailure failure)
     {
         failure = MissingToken(host);
-        return hash is not null && PrincipalOf(host.Cluster, default, hash, host.TimeMs, origin) is { } principal
-            ? new Login(host, principal, default, null, hash).UnlessLeaked(isPrivate, log, ref failure)
-            : null;
+        if (hash is null) return null;
+        if (PrincipalOf(host.Cluster, default, hash, host.TokenTimeMs, origin) is { } principal)
+            return new Login(host, principal, default, null, hash).UnlessLeaked(isPrivate, log, ref failure);
+        NoteIfExpired(host, hash);
+        return null;
     }
 
     /// <summary>Authenticates a caller from the network. Logs a failure, and returns null then.</summary>
@@ -99,8 +101,10 @@ internal sealed class Login
         failure = secret.IsEmpty ? LoginFailure.NoToken : MissingToken(host);
         if (failure == LoginFailure.InvalidToken && secret.Length == AccessToken.SecretBytes && host.MayHaveStaleTokens)
             failure = LoginFailure.StaleTokens;
-        if (PrincipalOf(host.Cluster, secret.Span, AccessToken.HashOf(secret.Span), host.TimeMs, origin) is not { } principal)
+        var hash = AccessToken.HashOf(secret.Span);
+        if (PrincipalOf(host.Cluster, secret.Span, hash, host.TokenTimeMs, origin) is not { } principal)
         {
+            NoteIfExpired(host, hash);
             host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");
             return null;
         }
@@ -116,7 +120,8 @@ internal sealed class Login
     {
         var current = _principal;
         if (current.Identity is Identity.Operator or Identity.Joining or Identity.Probe || _host.Cluster is not { } cluster) return true;
-        if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { EndsMs: not 0 } token || !IsExpired(token, _host.TimeMs);
+        if (ReferenceEquals(cluster.Topology, _validated))
+            return current.Token is not { EndsMs: not 0 } token || !IsExpired(token, _host.TokenTimeMs);
 
         // Without the lock, two threads could leave the rights of one topology beside the mark of the next.
         lock (_validating) return Follow(_host.Cluster ?? cluster);
@@ -130,7 +135,7 @@ internal sealed class Login
     private bool Follow(ClusterFile cluster)
     {
         var current = _principal;
-        if (PrincipalOf(cluster, _secret.Span, _hash, _host.TimeMs, current.Origin) is not { } principal) return false;
+        if (PrincipalOf(cluster, _secret.Span, _hash, _host.TokenTimeMs, current.Origin) is not { } principal) return false;
 
         // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
         if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
@@ -160,6 +165,13 @@ internal sealed class Login
         foreach (var token in cluster.Topology.Tokens!)
             if (token.Has(hash) && !IsExpired(token, nowMs)) return new Principal(Identity.Token, origin, token);
         return null;
+    }
+
+    /// <summary>Any stranger matches the token without a secret, so its refusals do not count.</summary>
+    private static void NoteIfExpired(IListenerHost host, byte[] hash)
+    {
+        foreach (var token in host.Cluster?.Topology.Tokens ?? [])
+            if (token.Name != AccessToken.Anybody && token.Has(hash)) host.Expiries.NoteRefusal(token.Name);
     }
 
     private static bool IsExpired(AccessToken token, ulong nowMs) => token.EndsMs != 0 && token.EndsMs <= nowMs;

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
@@ -12,6 +13,7 @@ internal sealed class ExpiryMonitor
     private const int MaxCount = 100;
 
     private readonly Lock _gate = new();
+    private readonly ConcurrentDictionary<string, bool> _refused = new();
     private Dictionary<string, Use> _uses = [];
 
     /// <summary>Warnings come first, and then the next expiries. Any thread.</summary>
@@ -20,6 +22,9 @@ internal sealed class ExpiryMonitor
     public IReadOnlyList<ExpiryWarning> WarningsOn(string node, long nowMs) =>
         [.. All.Where(expiry => expiry.Warns).Take(ExpiryWarning.MaxCount).Select(expiry => expiry.WarningOn(node, nowMs))];
 
+    /// <summary>A client has shown the secret of an expired token. That counts as a use. Any thread.</summary>
+    public void NoteRefusal(string token) => _refused[token] = true;
+
     /// <param name="requestsOf">Returns a count that rises with the requests of a token.</param>
     /// <param name="isConnected">Whether a client is connected with a token. It is asked only near the expiry.</param>
     public void Update(IEnumerable<Expiry> expiries, Func<string, long> requestsOf, Func<string, bool> isConnected, long nowMs)
@@ -27,6 +32,7 @@ internal sealed class ExpiryMonitor
         lock (_gate)
         {
             var (before, all) = (_uses, new List<Expiry>());
+            var refused = _refused.Keys.Where(token => _refused.TryRemove(token, out _)).ToHashSet();
             _uses = [];
             foreach (var expiry in expiries)
             {
@@ -34,7 +40,9 @@ internal sealed class ExpiryMonitor
                 if (expiry.IsToken)
                 {
                     var (last, requests) = (before.GetValueOrDefault(expiry.Name), requestsOf(expiry.Name));
-                    var isUsed = nowMs < expiry.EndsMs && (requests > last.Requests || (warns && isConnected(expiry.Name)));
+                    var isUsed = nowMs < expiry.EndsMs
+                        ? requests > last.Requests || (warns && isConnected(expiry.Name))
+                        : refused.Contains(expiry.Name);
                     var use = _uses[expiry.Name] = new Use(requests, isUsed ? nowMs : last.AtMs);
                     warns &= nowMs - use.AtMs <= expiry.NoticeMs;
                 }

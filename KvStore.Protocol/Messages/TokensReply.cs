@@ -22,6 +22,9 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
 
     public IReadOnlyList<TokenUse> Uses { get; init; } = [];
 
+    /// <summary>The time by which the node judges the expiry of tokens, since the Unix epoch. 0 if it does not say.</summary>
+    internal ulong TimeMs { get; init; }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -34,6 +37,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
             element.UInt32(use.Connections);
             element.UInt32(use.Outdated);
         });
+        writer.UInt64(TimeMs);
         writer.Complete();
     }
 
@@ -48,6 +52,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
             IsChangingKey = (flags & ChangingFlag) != 0,
             Uses = reader.ReadList(
                 static (ref WireReader element) => new TokenUse(element.ReadString(), element.ReadUInt32(), element.ReadUInt32()), AccessToken.Most),
+            TimeMs = reader.ReadUInt64(),
         };
     }
 }

@@ -2,6 +2,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Daemon.Listeners;
+using KvStore.Tests.Chaos.Nodes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -27,6 +29,34 @@ internal sealed class ExpiryTests
         var stored = ClusterFile.Read(new OsFileSystem(), cluster.Nodes[0].DataDirectory)!.Topology.Tokens!.Value.Single(token => token.Name == "shop");
         (stored.EndsMs - stored.IssuedMs).ShouldBeInRange(3_500_000UL, 3_700_000UL);
     }
+
+    [Test]
+    [Slow]
+    public void Tokens_follow_clocks_that_were_ahead_and_are_corrected()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Static);
+        var clocks = ClockShim.For(ClockShim.Build(cluster.PathOf("")), cluster.PathOf(""), "all");
+        foreach (var (name, value) in clocks.Environment) cluster.Variables[name] = value;
+        var token = cluster.Start().OutputOf("token", "create", "shop", "--expires", "10d");
+
+        clocks.Set((int)TimeSpan.FromDays(20).TotalMilliseconds);
+        Eventually.Holds(() => Kvctl.Run(token, "get", "k").ExitCode == 7);
+        Eventually.Holds(() => cluster.Operate("check"), check => check.Out.Contains("shop expired at"));
+        cluster.DoneEventually("put", "k", "v");
+        clocks.Set(0);
+
+        Eventually.Holds(() => cluster.Operate("check"), check => check.Out.Contains(" late") && !check.Out.Contains("shop"));
+        KvdCluster.Retry(() => token, "get", "k").Out.ShouldBe("v\n");
+        var brief = cluster.OutputOf("token", "create", "brief", "--expires", "1h");
+        KvdCluster.Retry(() => brief, "get", "k");
+        clocks.Set((int)TimeSpan.FromHours(2).TotalMilliseconds);
+        Eventually.Holds(() => Kvctl.Run(brief, "get", "k").ExitCode == 7);
+    }
+
+    [TestCase(null)]
+    [TestCase(20_000L)]
+    public void A_clock_that_is_unknown_or_at_1970_revives_no_token(long? clockMs) =>
+        TokenTime.Of(clockMs, logMs: 1_800_000_000_000).ShouldBe(1_800_000_000_000UL);
 
     [Test]
     public void Check_and_doctor_name_a_certificate_until_it_is_renewed()

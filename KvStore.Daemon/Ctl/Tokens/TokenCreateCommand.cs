@@ -37,13 +37,14 @@ internal sealed class TokenCreateCommand : AdminCommand
         var token = _rights.ApplyTo(unlimited, parse);
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
-        if (parse.GetValue(_expires) is { } lifetime) token = token with { EndsMs = TokenLine.EndOf(lifetime, client) };
+        var nowMs = TokenLine.NowMs(client, known);
+        if (parse.GetValue(_expires) is { } lifetime) token = token with { EndsMs = TokenLine.EndOf(lifetime, nowMs) };
         if (token.ReadPrefixes.Count > 0)
             await RightsOptions.RequireSupportAsync(client, "read prefixes", context.Interrupted);
         if (known.Tokens.FirstOrDefault(other => other.Name == name) is { } existing)
         {
             if (!parse.GetValue(_ifAbsent)) throw Exists(name, "");
-            await ConfirmAsync(context, client, existing, token, file is null ? null : secret);
+            await ConfirmAsync(context, client, existing, token, file is null ? null : secret, nowMs);
         }
         else if (name == AccessToken.Anybody) await AdmitAnybodyAsync(context, client, token, wasOpen: !known.IsSecured);
         else
@@ -59,12 +60,13 @@ internal sealed class TokenCreateCommand : AdminCommand
 
     /// <summary>Reports a token that exists already. With its secret, the connection string is printed again.</summary>
     /// <exception cref="KvException">The token is not as asked.</exception>
-    private static async Task ConfirmAsync(CtlContext context, KvClient client, AccessToken existing, AccessToken asked, byte[]? secret)
+    private static async Task ConfirmAsync(
+        CtlContext context, KvClient client, AccessToken existing, AccessToken asked, byte[]? secret, ulong nowMs)
     {
         if (existing.Role != asked.Role) throw Exists(asked.Name, $", with the role {TokenText.WordOf(existing.Role)}");
         if (!existing.HasRightsOf(asked)) throw Exists(asked.Name, ", with other prefixes");
         if (existing.EndsMs == 0 != (asked.EndsMs == 0)) throw Exists(asked.Name, existing.EndsMs == 0 ? ", and never expires" : ", and expires");
-        if (existing.EndsMs != 0 && existing.EndsMs <= client.ClusterTimeMs) throw Exists(asked.Name, ", and has expired");
+        if (existing.EndsMs != 0 && existing.EndsMs <= nowMs) throw Exists(asked.Name, ", and has expired");
         if (secret is not null && !existing.Has(asked.Hash.Span)) throw Exists(asked.Name, ", with another secret");
         var line = secret is null ? null : TokenLine.Of(client, await client.Admin.TopologyAsync(cancellation: context.Interrupted), asked.Name, secret);
         context.Print(TokenDocument.Json(existing, use: null, line).Flag("changed", false), line is null ? "" : line + "\n");

@@ -35,7 +35,8 @@ internal sealed class TokenRotateCommand : AdminCommand
         var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
         var token = survey.Find(parse.GetRequiredValue(_name));
         if (token.Name == AccessToken.Anybody) throw new KvException(KvError.InvalidRequest, "the token anybody has no secret", Outcome.NotApplied);
-        var hasExpired = token.EndsMs != 0 && token.EndsMs <= client.ClusterTimeMs;
+        var nowMs = TokenLine.NowMs(client, survey.Known);
+        var hasExpired = token.EndsMs != 0 && token.EndsMs <= nowMs;
         if (hasExpired && parse.GetValue(_expires) is null)
             throw new KvException(KvError.ConditionFailed, $"the token {token.Name} expired at {EndOf(token)}", Outcome.NotApplied)
             {
@@ -49,19 +50,20 @@ internal sealed class TokenRotateCommand : AdminCommand
                     + "--force issues a replacement",
             };
         if (parse.GetValue(_finish)) await FinishAsync(context, client, survey, token, parse.GetValue(_force));
-        else await IssueAsync(context, client, token, parse.GetValue(_expires), hasExpired);
+        else await IssueAsync(context, client, token, parse.GetValue(_expires), hasExpired, nowMs);
         return ExitCode.Done;
     }
 
     private static string EndOf(AccessToken token) => DocumentWriter.MomentText((long)token.EndsMs);
 
-    private static async Task IssueAsync(CtlContext context, KvClient client, AccessToken token, TimeSpan? lifetime, bool hasExpired)
+    private static async Task IssueAsync(
+        CtlContext context, KvClient client, AccessToken token, TimeSpan? lifetime, bool hasExpired, ulong nowMs)
     {
         // A new expiry must not make an expired secret valid again.
         var secret = TokenLine.DrawSecret();
         var hash = AccessToken.HashOf(secret);
         var rotated = hasExpired ? token with { Hash = hash, NextHash = default } : token with { NextHash = hash };
-        if (lifetime is { } duration) rotated = rotated with { EndsMs = TokenLine.EndOf(duration, client) };
+        if (lifetime is { } duration) rotated = rotated with { EndsMs = TokenLine.EndOf(duration, nowMs) };
         var line = await TokenLine.IssueAsync(context, client, rotated, secret, token.Secrets);
         TokenLine.PrintOnce(context, TokenDocument.Json(rotated, use: null, line), line);
         if (context.Settings.Json) return;

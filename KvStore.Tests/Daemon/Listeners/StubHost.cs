@@ -5,6 +5,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Peers;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -35,6 +36,10 @@ internal sealed class StubHost : IListenerHost
     public ulong TopologyVersion => 0;
 
     public ulong TimeMs { get; set; }
+
+    public ulong TokenTimeMs => TimeMs;
+
+    public ExpiryMonitor Expiries { get; } = new();
 
     public IReadOnlyList<TlsKey> Keys => Cluster!.Keys;
 
