@@ -25,6 +25,8 @@ internal static class RunCommand
             ConvertCommand.RequireCurrentFormat(config.DataDirectory);
             using var host = ServiceHost.Build();
             var log = host.Services.GetRequiredService<ILoggerFactory>().CreateLogger("kvd");
+            if (MemoryLimit.Divisor > 1)
+                log.LogInformation("this process may use only {MiB} MiB of memory, so it has smaller default budgets", MemoryLimit.Bytes >> 20);
             using var notifier = SystemdNotifier.FromEnvironment(ConfigSources.ProcessEnvironment(), log);
             var failure = new FailureLatch(log, host.Services.GetRequiredService<IHostApplicationLifetime>());
             using var node = new NodeHost(config, OptionsOf(config), log, failure.Report);

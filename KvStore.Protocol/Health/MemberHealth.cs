@@ -172,6 +172,10 @@ public sealed class MemberHealth
         {
             yield return condition.HasFlag(NodeCondition.DiskFull)
                 ? new Finding(HealthState.NotStoring, "cannot store anything, because its disk is full", FreeDiskSpace)
+                : Status is { IsOverloaded: true } && !condition.HasFlag(NodeCondition.SlowDisk)
+                ? new Finding(
+                    HealthState.NotStoring, "is overloaded, and does not persist replicated writes",
+                    "Keep it running, and lower the load. If that does not help, check its disk, its memory and its log.")
                 : new Finding(
                     HealthState.NotStoring, "does not persist replicated writes",
                     "Check its disk and its log. When the disk works again, the node catches up automatically. "

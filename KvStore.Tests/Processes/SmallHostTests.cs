@@ -25,6 +25,7 @@ internal sealed class SmallHostTests
         File.WriteAllText(small.Program, $"#!/bin/sh\nexec {string.Join(' ', words)} \"$@\"\n");
         File.SetUnixFileMode(small.Program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         cluster.Start();
+        small.Log.ShouldContain("only 488 MiB of memory");
 
         var value = Convert.ToBase64String(RandomNumberGenerator.GetBytes(12_000_000));
         File.WriteAllText(cluster.PathOf("value"), value);

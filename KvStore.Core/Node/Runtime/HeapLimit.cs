@@ -24,6 +24,9 @@ internal static class HeapLimit
     private static long s_bytes;
     private static long s_collectAtNs;
 
+    /// <summary>The recent refusals, for the status.</summary>
+    public static OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
+
     /// <summary>Until this is called, everything is admitted.</summary>
     public static void Enforce(long bytes, IClock clock) => (s_bytes, s_clock) = (bytes, clock);
 
@@ -44,7 +47,9 @@ internal static class HeapLimit
             }
         }
 
-        return Fits(bytes, share);
+        if (Fits(bytes, share)) return true;
+        Overload.Note(s_clock.BootTimeNs);
+        return false;
     }
 
     private static bool Fits(long bytes, double share) =>

@@ -94,6 +94,9 @@ internal sealed class NodeContext
     {
         if (error != KvError.Overloaded) return;
         Interlocked.Increment(ref Counters.OverloadRejections);
+
+        // A small host reaches its limits in bytes before any write has waited too long.
+        if (Options.MemoryDivisor > 1) Overload.Note(NowNs);
         Log.Warn($"refused a request as overloaded: {reason}");
     }
 

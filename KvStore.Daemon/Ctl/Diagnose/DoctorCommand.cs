@@ -52,6 +52,8 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             ? $"{seen} and this host are healthy"
             : $"{seen} are healthy. This host was not checked, because kvd is not installed here";
         context.Print(DoctorDocument.Json(findings), DoctorDocument.Text(findings, summary));
+        if (!host.HasService && findings.Count > 0 && !context.Settings.Json)
+            context.Say("This host's memory, files and clock were not checked, because it has no kvd.service.");
 
         // Another program may copy the backups, so that finding alone fails no script.
         return findings.TrueForAll(finding => finding == BackupDiagnosis.NoCopy) ? ExitCode.Done : ExitCode.Partial;

@@ -129,6 +129,15 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
+    public void An_overloaded_node_that_stores_nothing_must_not_be_stopped()
+    {
+        var cluster = HealthSamples.Third(view => view with { StoresNothing = true }, status => status with { IsOverloaded = true });
+        var finding = cluster.Members[2].Findings.ShouldHaveSingleItem();
+        finding.What.ShouldStartWith("is overloaded");
+        finding.Advice.ShouldNotContain("stop kvd");
+    }
+
+    [Test]
     public void Partitions_whose_primary_waits_for_a_majority_in_vain_are_critical_whatever_else_is_known()
     {
         var cluster = HealthSamples.Third(view => view, status => status with { Undecided = [2, 5] });

@@ -118,7 +118,7 @@ internal sealed class HealthReporter(
             FreeBytes = (ulong)storage.FreeSpaceBytes,
             ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
             Condition = heartbeats.ConditionOf(context.Self),
-            IsOverloaded = context.Overload.IsSustained(context.NowNs),
+            IsOverloaded = context.Overload.IsSustained(context.NowNs) || HeapLimit.Overload.IsSustained(context.NowNs),
             SkewMs = heartbeats.SkewMs,
             AtRiskWrites = (ulong)unreplicated.AtRisk,
             DetachedWrites = (ulong)unreplicated.Detached,
