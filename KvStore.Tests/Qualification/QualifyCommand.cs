@@ -53,7 +53,7 @@ internal static class QualifyCommand
             table.Add(
                 part, isPassed ? "passed" : "FAILED", $"{result.Passed} of {result.Passed + result.Failures.Count}",
                 $"{(int)time.Elapsed.TotalMinutes} min {time.Elapsed.Seconds} s",
-                isPassed ? result.Summary : $"not true: {result.Failures[0]}");
+                isPassed ? result.Summary : $"not true: {result.Failures[0].Split('\n')[0]}");
             if (isPassed) passed++;
             else sandbox.KeepLogs($"{Output}/{part}-{DateTime.UtcNow:yyyyMMdd-HHmmss}");
             if (sandbox.WasInterrupted) break;
@@ -74,7 +74,7 @@ internal static class QualifyCommand
         var owner = TestProcesses.CurrentTest;
         var result = await PartResult.OfAsync(part, new Checks(Console.Out), folder, interrupt);
         if (TestProcesses.FirstCrashOf(owner) is { } crash)
-            result = result with { Failures = [$"no node crashes ({crash})", .. result.Failures] };
+            result = result with { Failures = [$"no node crashes: {crash}", .. result.Failures] };
         if (result.Failures.Count > 0) Evidence.Save(TestProcesses.Of(owner), Sandbox.LogsIn(folder));
         File.WriteAllText(ResultIn(folder), JsonSerializer.Serialize(result));
 
