@@ -35,7 +35,8 @@ internal sealed class SupervisionTests
     private static void ShouldReport(string output, string test, string cause)
     {
         var report = Regex.Match(output, $@"(?ms)^failed {test}\b.*?(?=^failed |\z)").Value;
-        report.ShouldContain(cause, customMessage: output);
+        // CI repeats only the first lines of a failure.
+        report.ShouldContain(cause, customMessage: string.Join('\n', [.. output.Split('\n').TakeLast(4), output]));
         var folder = Regex.Match(report, $"{Evidence.Heading}(.*)").Groups[1].Value;
         File.ReadAllText($"{folder}/1-n1.log").ShouldContain("listens on");
         File.ReadAllText($"{folder}/status.txt").ShouldMatch("1-n1: running at .*\n(healthy|degraded)");

@@ -72,10 +72,11 @@ internal sealed class Watchdog : IDisposable
     }
 
     /// <summary>Prints the failure as the runner would. NUnit captures <see cref="Console.Error"/>.</summary>
+    /// <remarks>The exit may cut the runner's last line short, so the report begins a new one.</remarks>
     private void EndRun()
     {
         using (var error = new StreamWriter(Console.OpenStandardError()))
-            error.WriteLine($"failed {_test.Name} ({_limitSeconds}s)\n{Failure}It cannot be interrupted, so the run ends.");
+            error.WriteLine($"\nfailed {_test.Name} ({_limitSeconds}s)\n{Failure}It cannot be interrupted, so the run ends.");
         Environment.Exit(1);
     }
 
