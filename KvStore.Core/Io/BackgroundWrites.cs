@@ -10,12 +10,19 @@ internal sealed class BackgroundWrites(IClock clock)
 
     private readonly WriteBackTarget _target = new();
     private long _loggedBytes;
+    private long _writtenBytes;
+
+    /// <summary>What all jobs have written so far, also to tables that are not complete.</summary>
+    public long WrittenBytes => Volatile.Read(ref _writtenBytes);
+
+    public long LoggedBytes => Volatile.Read(ref _loggedBytes);
+
+    public void NoteWritten(int bytes) => Interlocked.Add(ref _writtenBytes, bytes);
 
     /// <summary>The WAL has written a batch.</summary>
     public void NoteLogged(long bytes) => Interlocked.Add(ref _loggedBytes, bytes);
 
     /// <summary>Returns the pace for one job.</summary>
     /// <param name="weight">How many bytes the job must write for each byte of the WAL, given its present debt.</param>
-    public WriteBackPace NewPace(Func<double> weight) =>
-        new(new WriteBackWindow(_target), clock, () => Volatile.Read(ref _loggedBytes), weight);
+    public WriteBackPace NewPace(Func<double> weight) => new(new WriteBackWindow(_target), clock, this, weight);
 }

@@ -431,6 +431,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _scrubber.Register(_services, _snapshotTransfer.Run);
         _gcHorizons.Register(_services);
         new RetentionService(_context, _replicaMap, _heartbeats).Register(_services);
+        new CacheTrimmer(_context).Register(_services);
         new SpaceReclaimer(_context, _replicaMap).Register(_services);
         new WalBudget(_context, _wal).Register(_services);
         _health.Register(_services);

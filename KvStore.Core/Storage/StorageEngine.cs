@@ -111,6 +111,9 @@ public sealed class StorageEngine : IDisposable
     /// <summary>The free space above the reserve. It may be negative.</summary>
     internal long SpareBytes => _space.Bytes - _options.ReservedSpaceBytes;
 
+    /// <inheritdoc cref="BackgroundWrites.WrittenBytes"/>
+    internal long WrittenTableBytes => _background.WrittenBytes;
+
     internal ChunkPool Chunks { get; }
 
     internal MemTableBudget MemTables { get; }
@@ -354,6 +357,9 @@ public sealed class StorageEngine : IDisposable
         _tree.ReclaimsDeadData = true;
         WakeCompactions();
     }
+
+    /// <inheritdoc cref="BlockCache.EvictIdle"/>
+    internal void EvictIdleBlocks() => _cache.EvictIdle();
 
     internal Generation NewGeneration() => _tree.NewGeneration();
 

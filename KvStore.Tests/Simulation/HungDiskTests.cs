@@ -55,6 +55,25 @@ internal sealed class HungDiskTests
         probe.LongestGapMs.ShouldBeLessThan(2_500, cluster.Told);
     }
 
+    /// <summary>The WAL still syncs, because it needs no new file.</summary>
+    [Test]
+    public void Primaries_leave_a_node_whose_table_writes_hang([Values("flush", "compaction")] string hungLane)
+    {
+        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MemTableBytes = 128 << 10 }).Led();
+        var primary = cluster.LeaderOf(Key);
+        var value = new string('v', 64 << 10);
+        cluster.SchedulerOf(primary).IsHeld = lane => lane.StartsWith(hungLane, StringComparison.Ordinal);
+        for (var i = 0; i < 1_000 && !cluster[primary].Storage.IsFull; i++) cluster.Await(cluster.Put(primary, Key, value));
+
+        cluster.World.RunUntil(() => cluster[primary].PrimaryCount == 0, 7 * Second).ShouldBeTrue(cluster.Told);
+        cluster.Await(cluster.Put(primary, Key, "after")).Type.ShouldBe(FrameType.WriteReply);
+        cluster.Timeline.ShouldContain(line => line.Contains("WARN write stall", StringComparison.Ordinal));
+        cluster.World.RunUntil(() => cluster[primary].PrimaryCount > 0, 30 * Second).ShouldBeFalse(cluster.Told);
+
+        cluster.SchedulerOf(primary).IsHeld = _ => false;
+        cluster.World.RunUntil(() => cluster[primary].PrimaryCount > 0, 40 * Second).ShouldBeTrue(cluster.Told);
+    }
+
     /// <summary>All disks hang, so a majority lives, and elects no leader.</summary>
     [Test]
     public void The_keys_of_a_local_get_wait_for_a_primary_only_once()

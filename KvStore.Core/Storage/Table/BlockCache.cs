@@ -118,6 +118,12 @@ internal sealed unsafe class BlockCache : IDisposable
         }
     }
 
+    /// <inheritdoc cref="CacheShard.EvictIdle"/>
+    public void EvictIdle()
+    {
+        foreach (var shard in _shards) shard.EvictIdle();
+    }
+
     /// <summary>Frees all blocks that no reader holds.</summary>
     public void Dispose()
     {

@@ -73,6 +73,7 @@ internal sealed unsafe class CacheShard
 
             Hits++;
             Interlocked.Increment(ref block->References);
+            block->IsIdle = false;
             if (counts && block->Hits < MaxHits) block->Hits++;
             return block;
         }
@@ -138,6 +139,25 @@ internal sealed unsafe class CacheShard
         {
             _small = Purge(_small, fileNumbers);
             _main = Purge(_main, fileNumbers);
+        }
+    }
+
+    /// <summary>Frees the blocks of the small queue that no reader has used since the last call.</summary>
+    public void EvictIdle()
+    {
+        lock (_lock)
+        {
+            Queue kept = default;
+            while (!_small.IsEmpty)
+            {
+                var block = _small.Take();
+                var wasIdle = block->IsIdle;
+                block->IsIdle = true;
+                if (wasIdle && Volatile.Read(ref block->References) == 0) Drop(block);
+                else kept.Add(block);
+            }
+
+            _small = kept;
         }
     }
 

@@ -24,6 +24,9 @@ internal unsafe struct CachedBlock
     public byte Hits;
     public bool IsInMain;
 
+    /// <summary>No reader has found the block since the last <see cref="CacheShard.EvictIdle"/>.</summary>
+    public bool IsIdle;
+
     /// <summary>The block is not in the cache any more, so its last reader frees it.</summary>
     public bool IsPrivate;
 

@@ -163,6 +163,30 @@ public sealed unsafe class BlockCacheTests
         foreach (var block in held) block.Release();
     }
 
+    [Test]
+    public void A_block_is_evicted_when_no_reader_has_used_it_for_a_whole_interval()
+    {
+        const long idle = 0, scanned = 1, held = 2, added = 3;
+        using var cache = new BlockCache(1 << 20, poison: true);
+        Load(cache, 1, idle, counts: true).Release();
+        Load(cache, 1, scanned, counts: false).Release();
+        var reader = Load(cache, 1, held, counts: true);
+        var bytes = cache.UsedBytes;
+
+        cache.EvictIdle();
+        cache.UsedBytes.ShouldBe(bytes);
+        Load(cache, 1, scanned, counts: false).Release();
+        Load(cache, 1, added, counts: true).Release();
+        cache.EvictIdle();
+
+        cache.UsedBytes.ShouldBe(bytes);
+        cache.TryGet(1, idle, counts: true, out _).ShouldBeFalse();
+        reader.Content.ToArray().ShouldBe(ContentOf(1, held));
+        reader.Release();
+        cache.EvictIdle();
+        cache.UsedBytes.ShouldBe(0);
+    }
+
     private static BlockRef Load(BlockCache cache, ulong file, long offset, bool counts) =>
         cache.TryGet(file, offset, counts, out var block) ? block : cache.Insert(Fill(cache, file, offset), file, offset);
 

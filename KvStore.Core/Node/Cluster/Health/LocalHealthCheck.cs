@@ -31,6 +31,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>One sync that ended a longer stall says little about the next one.</summary>
     private const long MaxSyncNs = 30_000_000_000;
 
+    /// <summary>Even on a saturated disk, flush or compaction writes something in this time.</summary>
+    private const long HungStallNs = 5_000_000_000;
+
     /// <summary>A symptom counts for this long. Otherwise the condition would change with every sync.</summary>
     private const long RememberedNs = 10_000_000_000;
 
@@ -43,6 +46,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private long _overloadedUntilNs;
     private uint _condition;
     private (Lsn Durable, long WaitNs) _lastSeen;
+
+    /// <summary>The last progress of flush or compaction during a write stall. Null if writes do not stall.</summary>
+    private (long TableBytes, long AtNs)? _stall;
 
     /// <summary>How long the records of the last completed sync waited, if that was slow; otherwise 0. Slow syncs are too rare for a time window.</summary>
     private long _slowSyncNs;
@@ -70,6 +76,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         HasDiskBacklog = nowNs < _backlogUntilNs;
         IsSaturated = HasDiskBacklog || nowNs < _overloadedUntilNs;
         ExamineLog(isOverloaded, nowNs);
+        ExamineStall(nowNs);
 
         // If only this node is overloaded, its host may be the cause.
         if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastSliceNs)) && !isPeerOverloaded) _starvedUntilNs = nowNs + RememberedNs;
@@ -81,7 +88,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         if (context.Leaving) condition |= NodeCondition.Leaving;
         if (context.Drained) condition |= NodeCondition.Drained;
         if (context.Clock.IsContradicted) condition |= NodeCondition.ClockWrong;
-        LogOnset(condition & ~Condition);
+        LogOnset(condition & ~Condition, nowNs);
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
         context.BaseWriteNs = BaseWriteNs(isOverloaded, nowNs);
@@ -98,11 +105,13 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         return isOverloaded && hasQueue ? Math.Min(measuredNs, context.BaseWriteNs) : measuredNs;
     }
 
-    private void LogOnset(NodeCondition begun)
+    private void LogOnset(NodeCondition begun, long nowNs)
     {
         if (begun.HasFlag(NodeCondition.DiskFull))
             context.Log.Warn($"the disk of the data directory is full: less than {context.Storage().ReservedSpaceBytes >> 20} MiB are free. Free some space");
-        if (begun.HasFlag(NodeCondition.SlowDisk))
+        if (begun.HasFlag(NodeCondition.SlowDisk) && IsStallHung(nowNs))
+            context.Log.Warn("write stall: flush and compaction make no progress. Check the disk of the data directory");
+        else if (begun.HasFlag(NodeCondition.SlowDisk))
             context.Log.Warn($"slow fdatasync: the WAL has waited over {SlowSyncNs / 1_000_000} ms. Check the disk of the data directory");
         if (begun.HasFlag(NodeCondition.SlowerDisk))
             context.Log.Warn("slow disk: fdatasync takes over four times as long as on the peers, so this node transfers its leadership");
@@ -118,6 +127,17 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         if (durable != _lastSeen.Durable) CompareDisks(isOverloaded, nowNs);
         _lastSeen = (durable, waitNs);
     }
+
+    /// <summary>A write stall keeps entries out of the WAL. So its syncs look healthy while table writes hang.</summary>
+    private void ExamineStall(long nowNs)
+    {
+        var storage = context.Storage();
+        if (storage.Pressure != WritePressure.Stall) _stall = null;
+        else if (storage.WrittenTableBytes != _stall?.TableBytes) _stall = (storage.WrittenTableBytes, nowNs);
+        if (IsStallHung(nowNs)) _slowDiskUntilNs = nowNs + RememberedNs;
+    }
+
+    private bool IsStallHung(long nowNs) => nowNs - _stall?.AtNs > HungStallNs;
 
     private void CompareDisks(bool isOverloaded, long nowNs)
     {
