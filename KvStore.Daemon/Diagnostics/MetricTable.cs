@@ -171,7 +171,7 @@ internal static class MetricTable
             s => s.Storage?.ReadAmplification),
         Gauge("kvd_space_amplification", "Bytes of all tables divided by the live ones, as sampled every ten minutes; at most 128.",
             s => s.Storage?.SpaceAmplification),
-        Gauge("kvd_managed_heap_bytes", "Objects on the managed heap after the last garbage collection.", _ => ManagedHeapBytes()),
+        Gauge("kvd_managed_heap_bytes", "Objects on the managed heap after the last garbage collection.", _ => ManagedHeap.LiveBytes),
         Gauge("kvd_block_cache_bytes", "Memory of cached blocks.", s => s.Storage?.CacheBytes),
         Counter("kvd_block_cache_hits_total", "Blocks found in the cache.", s => s.Totals.SumOfStorage(e => e.CacheHits)),
         Counter("kvd_block_cache_misses_total", "Blocks read from files.", s => s.Totals.SumOfStorage(e => e.CacheMisses)),
@@ -205,12 +205,6 @@ internal static class MetricTable
 
     private static Func<NodeSample, IEnumerable<Series>> PerLevel(Func<LevelStatistics, double> read) =>
         s => s.Storage?.Levels.Select((level, number) => new Series(read(level), number.ToString(CultureInfo.InvariantCulture))) ?? [];
-
-    private static long ManagedHeapBytes()
-    {
-        var last = GC.GetGCMemoryInfo();
-        return last.HeapSizeBytes - last.FragmentedBytes;
-    }
 
     private static SampledMetric ExpiryGauge(string name, string help, Func<Expiry, double> read) =>
         Gauge(name, help, ["kind", "name"],

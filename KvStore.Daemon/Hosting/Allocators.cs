@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Diagnostics;
 
 namespace KvStore.Daemon.Hosting;
 
@@ -13,6 +14,9 @@ internal sealed partial class Allocators : IDisposable
 
     /// <summary>The runtime's default leaves too little for memtables and the block cache, which are not on its heap.</summary>
     private const double HeapShare = 0.6;
+
+    /// <summary>Only a compaction returns all free pages of the heap. It stops all threads, so it must be short.</summary>
+    private const long MaxCompactedBytes = 32 << 20;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
 
@@ -47,7 +51,9 @@ internal sealed partial class Allocators : IDisposable
         var collections = GC.CollectionCount(GC.MaxGeneration);
         if (collections <= _collections)
         {
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            var compacts = ManagedHeap.LiveBytes <= MaxCompactedBytes;
+            var mode = compacts ? GCCollectionMode.Aggressive : GCCollectionMode.Forced;
+            GC.Collect(GC.MaxGeneration, mode, blocking: compacts, compacting: compacts);
             collections++;
             _ = TrimMalloc(0);
         }

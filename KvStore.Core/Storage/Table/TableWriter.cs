@@ -1,4 +1,3 @@
-using System.Buffers;
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 
@@ -11,6 +10,7 @@ namespace KvStore.Core.Storage.Table;
 internal sealed class TableWriter : IDisposable
 {
     private const int WriteBufferBytes = 256 << 10;
+    private const int MinHashes = 1024;
 
     /// <summary>How many blocks at most are stored without trying to compress them, after others did not compress.</summary>
     private const int MaxBlocksUntried = 16;
@@ -28,8 +28,8 @@ internal sealed class TableWriter : IDisposable
     private readonly KeyPrefixes _prefixes = new();
     private readonly KeyRuns _runs = new();
     private readonly byte[] _scratch = new byte[StoredRecord.MaxHeadBytes];
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(WriteBufferBytes);
-    private ulong[] _hashes = ArrayPool<ulong>.Shared.Rent(1024);
+    private readonly NativeArray<byte> _buffer = new();
+    private readonly NativeArray<ulong> _hashes = new();
     private int _hashCount;
     private int _buffered;
     private long _written;
@@ -81,8 +81,8 @@ internal sealed class TableWriter : IDisposable
             ? StoredRecord.Write(_scratch, index, info, value.Length, WriteCompressible(value, BlockKind.Value))
             : RecordHeader.Write(_scratch, index, info));
         _data.Add(key, head, isLarge ? [] : value);
-        if (_hashCount == _hashes.Length) GrowHashes();
-        _hashes[_hashCount++] = StableHash.Of(key);
+        if (_hashCount == _hashes.Length) _hashes.GrowTo(Math.Max(MinHashes, 2 * _hashCount));
+        _hashes.Span[_hashCount++] = StableHash.Of(key);
         _prefixes.Add(key);
         _runs.Add(key);
         Count(key, head.Length, index, info, value);
@@ -99,7 +99,7 @@ internal sealed class TableWriter : IDisposable
         var largest = _pendingLastKey;
         AddToIndex(largest);
         EndIndexBlock();
-        var filter = WriteBlock(BloomFilter.Build(_hashes.AsSpan(0, _hashCount), [.. _prefixes.Hashes]), BlockKind.Filter, compress: false);
+        var filter = WriteBlock(BloomFilter.Build(_hashes.Span[.._hashCount], [.. _prefixes.Hashes]), BlockKind.Filter, compress: false);
         foreach (var (content, lastKey) in _indexBlocks) AddAddress(_topIndex, lastKey, WriteBlock(content, BlockKind.Index, compress: false));
         var top = WriteBlock(_topIndex.Finish(), BlockKind.TopIndex, compress: false);
         var facts = new TableProperties(_hashCount, _tombstones, _keyBytes, _valueBytes, _dataBlocks, _sections);
@@ -119,8 +119,8 @@ internal sealed class TableWriter : IDisposable
         if (_isDisposed) return;
         _isDisposed = true;
         _file.Dispose();
-        ReturnBuffer();
-        ArrayPool<ulong>.Shared.Return(_hashes);
+        _buffer.Dispose();
+        _hashes.Dispose();
         if (_isComplete) return;
         try
         {
@@ -212,37 +212,17 @@ internal sealed class TableWriter : IDisposable
     {
         var maxBytes = BlockCodec.MaxStoredBytes(content.Length);
         if (_buffer.Length - _buffered < maxBytes) FlushBuffer();
-        if (_buffer.Length < maxBytes) GrowBuffer(maxBytes);
-        var address = BlockCodec.Store(content, kind, compress, FileNumber, _written + _buffered, _buffer.AsSpan(_buffered));
+        _buffer.GrowTo(Math.Max(WriteBufferBytes, maxBytes));
+        var address = BlockCodec.Store(content, kind, compress, FileNumber, _written + _buffered, _buffer.Span[_buffered..]);
         _buffered += address.Length + TableFormat.TrailerBytes;
         return address;
-    }
-
-    private void GrowHashes()
-    {
-        var hashes = ArrayPool<ulong>.Shared.Rent(_hashes.Length * 2);
-        _hashes.CopyTo(hashes, 0);
-        ArrayPool<ulong>.Shared.Return(_hashes);
-        _hashes = hashes;
-    }
-
-    /// <summary>The buffer is empty. A larger one does not come from the pool, which would keep it.</summary>
-    private void GrowBuffer(int bytes)
-    {
-        ReturnBuffer();
-        _buffer = GC.AllocateUninitializedArray<byte>(bytes);
-    }
-
-    private void ReturnBuffer()
-    {
-        if (_buffer.Length == WriteBufferBytes) ArrayPool<byte>.Shared.Return(_buffer);
     }
 
     private Span<byte> Take(int bytes)
     {
         if (_buffer.Length - _buffered < bytes) FlushBuffer();
         _buffered += bytes;
-        return _buffer.AsSpan(_buffered - bytes, bytes);
+        return _buffer.Span.Slice(_buffered - bytes, bytes);
     }
 
     /// <summary>The new name may make the directory larger.</summary>
@@ -260,7 +240,7 @@ internal sealed class TableWriter : IDisposable
 
     private void FlushBuffer()
     {
-        for (var rest = _buffer.AsSpan(0, _buffered); !rest.IsEmpty;)
+        for (var rest = _buffer.Span[.._buffered]; !rest.IsEmpty;)
         {
             var bytes = Math.Min(rest.Length, _pace?.RoomBytes ?? int.MaxValue);
             try

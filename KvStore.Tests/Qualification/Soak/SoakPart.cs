@@ -51,11 +51,17 @@ internal sealed class SoakPart(int minutes) : IPart
         CancellationToken stop)
     {
         var time = Stopwatch.StartNew();
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(10));
-        var (minute, shownErrors) = (0, 0);
+        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
+        var (ticks, minute, shownErrors) = (0, 0, 0);
         while (minute < minutes && await timer.WaitForNextTickAsync(stop))
         {
             samples.Second = Math.Round(time.Elapsed.TotalSeconds);
+
+            // A node compacts its heap each minute. The mean of rarer readings would depend on their phase.
+            foreach (var node in cluster.Nodes)
+                if (node.IsRunning) SampleProcess(samples, node.Name, node.Id);
+            if (++ticks % 10 != 0) continue;
+
             SampleWork(samples, churn);
             foreach (var node in cluster.Nodes) await SampleNodeAsync(samples, node);
             foreach (var (name, client) in clients.Processes)
@@ -102,10 +108,10 @@ internal sealed class SoakPart(int minutes) : IPart
     private static async Task SampleNodeAsync(SoakSamples samples, KvdProcess node)
     {
         if (!node.IsRunning) throw new InvalidOperationException($"{node.Name} has {node.Status()}");
-        SampleProcess(samples, node.Name, node.Id);
-        var metrics = await node.MetricsAsync("kvd_managed_heap_bytes", "kvd_memtable_bytes");
+        var metrics = await node.MetricsAsync("kvd_managed_heap_bytes", "kvd_memtable_bytes", "kvd_block_cache_bytes");
         samples.Add(node.Name, Measure.Heap, metrics[0] / MiB);
         samples.Add(node.Name, Measure.Memtable, metrics[1] / MiB);
+        samples.Add(node.Name, Measure.Cache, metrics[2] / MiB);
 
         // Exists also reads the length, so the node may delete the file afterwards.
         var files = Directory.GetFiles(node.DataDirectory, "*", SearchOption.AllDirectories)

@@ -1,7 +1,7 @@
 namespace KvStore.Tests.Qualification.Soak;
 
 /// <summary>Sizes are in MiB. <see cref="Disk"/> is the data directory without the WAL.</summary>
-internal enum Measure { Rss, RssAnon, Heap, Memtable, Descriptors, Threads, Files, Wal, Disk, Succeeded, Failed }
+internal enum Measure { Rss, RssAnon, Heap, Memtable, Cache, Descriptors, Threads, Files, Wal, Disk, Succeeded, Failed }
 
 /// <summary>The readings of each process and each kind of work. They also go to a file, one on each line.</summary>
 internal sealed class SoakSamples(string path, double runSeconds) : IDisposable

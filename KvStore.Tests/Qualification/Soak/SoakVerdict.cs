@@ -46,7 +46,7 @@ internal sealed class SoakVerdict(Checks checks, SoakSamples samples)
         var memory = MemoryOf(node);
         var figures = $"{memory.RisePercent:F2} % of {memory.Mean:F1} MiB";
         checks.Check($"{node}: memory rises by at most {MaxMemoryRisePercent} % ({figures})", IsFlat(memory));
-        Measure[] parts = [Measure.Rss, Measure.RssAnon, Measure.Heap, Measure.Memtable];
+        Measure[] parts = [Measure.Rss, Measure.RssAnon, Measure.Heap, Measure.Memtable, Measure.Cache];
         checks.Log(string.Join(", ", parts.Select(part => $"{part} {samples.TrendOf(node, part).Rise:+0.0;-0.0} MiB")));
         CheckRise(node, MaxCountRise, Measure.Descriptors, Measure.Threads, Measure.Files);
         CheckSize(node, MaxWalMiB, Measure.Wal);
