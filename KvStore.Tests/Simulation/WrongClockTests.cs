@@ -133,13 +133,15 @@ internal sealed class WrongClockTests
         cluster.Await(cluster.Get(1, "short", ReadConsistency.Quorum)).Value.ShouldBeNull();
     }
 
-    [TestCase(3_650, FrameType.Error)]
-    [TestCase(-3_650, FrameType.WriteReply, Description = "the log proves this clock wrong")]
-    public void Two_nodes_whose_clocks_differ_by_years_leave_no_lasting_record(int aheadDays, FrameType answer)
+    [TestCase(0, 3_650, FrameType.Error)]
+    [TestCase(3_650, -3_650, FrameType.Error)]
+    [TestCase(0, -3_650, FrameType.WriteReply, Description = "the log confirms the later clock")]
+    public void Two_nodes_whose_clocks_differ_by_years_leave_no_lasting_record(int firstDays, int secondDays, FrameType answer)
     {
         using var cluster = Started(1);
         for (var node = 1; node <= 3; node++) cluster.Crash(node);
-        cluster.ClockOf(2).WallOffsetMs = aheadDays * 24L * HourMs;
+        cluster.ClockOf(1).WallOffsetMs = firstDays * 24L * HourMs;
+        cluster.ClockOf(2).WallOffsetMs = secondDays * 24L * HourMs;
         cluster.Restart(1);
         cluster.Restart(2);
         cluster.World.RunFor(30 * SecondNs);

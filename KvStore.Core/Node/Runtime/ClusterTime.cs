@@ -104,11 +104,11 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         _isConfirmed ? ExpiryNowMs(logTime) : Math.Max(ExpiryNowMs(logTime), Math.Max(clock.WallMs, BootMs + Volatile.Read(ref _latestMs)));
 
     /// <summary>
-    /// Whether a tie could make a new record expire days late. It cannot if the log proves the earlier clock wrong, as
-    /// after a boot at 1970. Any thread.
+    /// Whether a tie could make a new record expire days late. The log's time bounds that error if the earlier clock is
+    /// wrong, as after a boot at 1970. Any thread.
     /// </summary>
     internal bool IsTtlInDoubt(ulong logTime) =>
-        !_isConfirmed && HybridTime.MsOf(logTime) - WallMs <= maxSkewMs && TtlBeginsMs(logTime) - WallMs > MaxTtlDelayMs;
+        !_isConfirmed && TtlBeginsMs(logTime) - ExpiryNowMs(logTime) > MaxTtlDelayMs;
 
     /// <summary>Counts only the clocks of the current members from now on. Call it on the thread of <see cref="Observe"/>.</summary>
     /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>
