@@ -13,11 +13,18 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
 {
     public const int MaxPending = PendingHandshakes<IDisposable>.Max;
 
+    private const long ReportEveryMs = 60_000;
+
     private readonly Lock _gate = new();
     private readonly PendingHandshakes<IDisposable> _pending = new();
     private readonly HandshakeQueue _queue = new();
     private readonly HandshakeRateLimit _tlsRate = new();
     private volatile KnownMembers _members = new(null, new MemberHosts([]));
+
+    /// <summary>The connections that this node has closed since its last report.</summary>
+    private int _dropped;
+
+    private long _reportAtMs;
 
     public int Count
     {
@@ -77,7 +84,12 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     /// <summary>Refuses the waiting connections whose descriptors are needed.</summary>
     public void LimitWaiting(long freeSlots)
     {
-        lock (_gate) _queue.Trim(freeSlots);
+        lock (_gate)
+        {
+            var waiting = _queue.Count;
+            _queue.Trim(freeSlots);
+            NoteDropped(waiting - _queue.Count);
+        }
     }
 
     /// <summary>Counts a new connection until <see cref="End"/>.</summary>
@@ -86,7 +98,7 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         var host = CallerAt(remote).Host;
         List<IDisposable> evicted;
         lock (_gate) evicted = _pending.Enter(connection, host, NowMs);
-        Close(evicted);
+        Drop(evicted);
     }
 
     /// <summary>False if the host has abandoned too many TLS handshakes.</summary>
@@ -127,12 +139,20 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         Close(idle);
     }
 
-    /// <summary>Stops counting a connection that is authenticated or closed. It may be called twice.</summary>
-    public void End(IDisposable connection)
+    /// <summary>
+    /// As <see cref="End"/>, for an admitted client. Its host may now abandon handshakes: Go's HTTP client dials for each
+    /// waiting request, and exits when its first connections have served them all.
+    /// </summary>
+    public void Admit(IDisposable connection)
     {
-        lock (_gate)
-            if (_pending.Leave(connection) is { } host) _queue.Release(host, 1);
+        if (Leave(connection) is { } host) _tlsRate.Exempt(host, clock.BootTimeNs);
     }
+
+    /// <summary>Counts connections that this node has closed before their admission, for the log.</summary>
+    public void NoteDropped(int count) => Interlocked.Add(ref _dropped, count);
+
+    /// <summary>Stops counting a connection that is authenticated or closed. It may be called twice.</summary>
+    public void End(IDisposable connection) => Leave(connection);
 
     /// <summary>Closes the connections whose handshake has timed out, and silent ones behind which others have waited for a second.</summary>
     public void Sweep()
@@ -141,14 +161,18 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         lock (_gate)
         {
             late = [.. _pending.Late(NowMs)];
-            foreach (var host in _queue.TakeStalled(NowMs))
+            var waiting = _queue.Count;
+            var stalled = _queue.TakeStalled(NowMs);
+            NoteDropped(waiting - _queue.Count);
+            foreach (var host in stalled)
             {
                 late.AddRange(_pending.TakeSilent(host, NowMs));
                 _queue.Release(host, _pending.RoomFor(host));
             }
         }
 
-        Close(late);
+        Drop(late);
+        ReportDropped();
         _tlsRate.Sweep(clock.BootTimeNs);
     }
 
@@ -158,6 +182,32 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         List<IDisposable> all;
         lock (_gate) all = [.. _pending.All];
         Close(all);
+    }
+
+    private ulong? Leave(IDisposable connection)
+    {
+        lock (_gate)
+        {
+            if (_pending.Leave(connection) is not { } host) return null;
+            _queue.Release(host, 1);
+            return host;
+        }
+    }
+
+    private void Drop(List<IDisposable> connections)
+    {
+        NoteDropped(connections.Count(connection => connection is not Eviction));
+        Close(connections);
+    }
+
+    private void ReportDropped()
+    {
+        if (NowMs < _reportAtMs || Volatile.Read(ref _dropped) == 0) return;
+        _reportAtMs = NowMs + ReportEveryMs;
+        log.LogWarning(
+            "handshake timeout, or too many handshakes at once: this node has closed {Count} new connections. "
+            + "If clients fail, check the CPU load here, on their hosts and on proxies",
+            Interlocked.Exchange(ref _dropped, 0));
     }
 
     private static void Close(List<IDisposable> connections) => connections.ForEach(connection => connection.Dispose());

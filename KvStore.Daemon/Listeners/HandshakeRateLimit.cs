@@ -13,6 +13,10 @@ internal sealed class HandshakeRateLimit(int burst = HandshakeRateLimit.Burst)
 
     private const long EachNs = 1_000_000_000 / PerSecond;
 
+    private const long ExemptNs = 60_000_000_000;
+
+    private readonly Dictionary<ulong, long> _exemptUntilNs = [];
+
     /// <summary>The time at which each host's bucket is empty, in nanoseconds since boot.</summary>
     private readonly Dictionary<ulong, long> _emptyAtNs = [];
     private readonly Lock _gate = new();
@@ -22,6 +26,7 @@ internal sealed class HandshakeRateLimit(int burst = HandshakeRateLimit.Burst)
     {
         lock (_gate)
         {
+            if (nowNs < _exemptUntilNs.GetValueOrDefault(host)) return true;
             var emptyAtNs = Math.Max(_emptyAtNs.GetValueOrDefault(host), nowNs) + EachNs;
             if (emptyAtNs - nowNs > burst * EachNs) return false;
             _emptyAtNs[host] = emptyAtNs;
@@ -35,11 +40,21 @@ internal sealed class HandshakeRateLimit(int burst = HandshakeRateLimit.Burst)
             if (_emptyAtNs.TryGetValue(host, out var emptyAtNs)) _emptyAtNs[host] = emptyAtNs - (count * EachNs);
     }
 
+    /// <summary>Lifts a host's limit for a minute.</summary>
+    public void Exempt(ulong host, long nowNs)
+    {
+        lock (_gate) _exemptUntilNs[host] = nowNs + ExemptNs;
+    }
+
     /// <summary>Forgets the hosts whose bucket is empty.</summary>
     public void Sweep(long nowNs)
     {
         lock (_gate)
+        {
             foreach (var (host, emptyAtNs) in _emptyAtNs)
                 if (emptyAtNs <= nowNs) _emptyAtNs.Remove(host);
+            foreach (var (host, untilNs) in _exemptUntilNs)
+                if (untilNs <= nowNs) _exemptUntilNs.Remove(host);
+        }
     }
 }

@@ -46,6 +46,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         }
         finally
         {
+            if (timeout.IsCancellationRequested && !isClosed()) limits.Handshakes.NoteDropped(1);
             if (turns == 0 && limits.Handshakes.Clock.BootTimeNs - queuedNs > LongWaitNs) limits.Handshakes.ExcuseTls(host);
         }
 

@@ -84,7 +84,7 @@ internal abstract class ClientConnection : IClientConnection, IDisposable
             _limits.Add(this);
         }
 
-        _limits.Handshakes.End(Link);
+        _limits.Handshakes.Admit(Link);
         return true;
     }
 

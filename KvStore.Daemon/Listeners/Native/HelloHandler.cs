@@ -130,7 +130,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
             if (hasSlot)
             {
                 limits.Add(session);
-                limits.Handshakes.End(connection);
+                limits.Handshakes.Admit(connection);
             }
 
             await session.RunAsync(large);

@@ -48,11 +48,42 @@ internal sealed class HandshakeQueueTests
         Outcomes(turns).ShouldBe([true, false, false, true]);
     }
 
+    [Test]
+    public void Only_a_host_with_an_admitted_client_may_abandon_many_handshakes([Values] bool isAdmitted)
+    {
+        var limits = new HandshakeLimits(new StubHost(), new StoppedClock(), NullLogger.Instance);
+        var remote = IPEndPoint.Parse("127.0.0.2:1");
+        limits.Begin(Stream.Null, remote);
+        if (isAdmitted) limits.Admit(Stream.Null);
+        else limits.End(Stream.Null);
+
+        Enumerable.Range(0, 600).Count(_ => limits.TryBeginTls(Stream.Null, limits.CallerAt(remote).Host, "host"))
+            .ShouldBe(isAdmitted ? 600 : HandshakeRateLimit.Burst);
+    }
+
+    [Test]
+    public void The_log_counts_the_connections_that_time_out_in_their_handshake_or_before_it()
+    {
+        var (clock, log) = (new StoppedClock(), new CollectedLog());
+        var (limits, remote) = (new HandshakeLimits(new StubHost(), clock, log), IPEndPoint.Parse("127.0.0.2:1"));
+        for (var i = 0; i < PendingHandshakes<Stream>.MaxOfHost; i++) limits.Begin(new MemoryStream(), remote);
+        var turn = limits.WaitToConnectAsync(remote, 1);
+        limits.Sweep();
+        log.Messages.ShouldBeEmpty();
+
+        clock.BootTimeNs = (HandshakeQueue.TimeoutMs + 1) * 1_000_000;
+        limits.Sweep();
+        limits.Sweep();
+
+        Outcomes([turn]).ShouldBe([false]);
+        log.Messages.ShouldHaveSingleItem().ShouldContain("has closed 257 new connections");
+    }
+
     private static bool?[] Outcomes(Task<bool>[] turns) => [.. turns.Select(turn => turn.IsCompleted ? turn.Result : (bool?)null)];
 
     private sealed class StoppedClock : IClock
     {
-        public long BootTimeNs => 0;
+        public long BootTimeNs { get; set; }
 
         public long WallMs => 0;
     }

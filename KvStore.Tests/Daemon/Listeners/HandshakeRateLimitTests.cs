@@ -38,5 +38,16 @@ public sealed class HandshakeRateLimitTests
         Begun(allowance, Flooder, 3_600 * Second).ShouldBe(256);
     }
 
+    [Test]
+    public void An_exemption_holds_for_one_host_and_one_minute()
+    {
+        var allowance = new HandshakeRateLimit();
+        allowance.Exempt(7, Second);
+        allowance.Sweep(60 * Second);
+        Begun(allowance, 7, 60 * Second).ShouldBe(1_000);
+        Begun(allowance, Flooder, 60 * Second).ShouldBe(256);
+        Begun(allowance, 7, 61 * Second).ShouldBe(256);
+    }
+
     private static int Begun(HandshakeRateLimit allowance, ulong host, long nowNs) => Enumerable.Range(0, 1_000).Count(_ => allowance.TryBegin(host, nowNs));
 }
