@@ -18,7 +18,7 @@ internal readonly struct BatchSender(
 
     /// <summary>
     /// Retries the refused parts of a batch, as <see cref="RetryPolicy"/> does for a single write. A node that sees no
-    /// quorum may itself be cut off, so two others are tried. Under overload, the client backs off until the deadline.
+    /// quorum may itself be cut off, so two others are tried. Under overload, the client backs off.
     /// </summary>
     public async ValueTask RetryPartsAsync(ReadOnlyMemory<WriteOperation> operations, WriteResult[] results)
     {
@@ -27,8 +27,12 @@ internal readonly struct BatchSender(
         {
             int[] refused = [.. Enumerable.Range(0, results.Length).Where(i => MayPass(results[i], retries))];
             if (refused.Length == 0) return;
-            var isOverloaded = refused.Any(i => results[i].Error == KvError.Overloaded);
-            if (isOverloaded && !await runner.TryPauseAsync(backoff.NextPauseMs(isOverloaded), deadline, cancellation).ConfigureAwait(false)) return;
+            if (refused.Any(i => results[i].Error == KvError.Overloaded))
+            {
+                var pauseMs = backoff.NextPauseMs(isOverloaded: true);
+                if (!backoff.HasTimeAfter(pauseMs, deadline.RemainingMs, isOverloaded: true)) return;
+                if (!await runner.TryPauseAsync(pauseMs, cancellation).ConfigureAwait(false)) return;
+            }
 
             WriteOperation[] again = [.. refused.Select(i => operations.Span[i])];
             try

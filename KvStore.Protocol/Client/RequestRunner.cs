@@ -7,9 +7,6 @@ namespace KvStore.Protocol.Client;
 /// <summary>Carries one request through as many attempts as <see cref="RetryPolicy"/> and its deadline allow.</summary>
 internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider timers)
 {
-    // An attempt that has no time left turns what was definitely not applied into something unknown.
-    private const int ShortestAttemptMs = 50;
-
     /// <exception cref="KvException">The request failed; for a write with its outcome.</exception>
     public ValueTask<T> RunAsync<TBody, T>(
         TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
@@ -55,7 +52,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
             var isOutside = IsOutsideCluster(reply.Error);
             if (isOutside) channel!.PassBy();
             var mayRetry = policy.MayRetry(reply, out var pauseMs) || (isOutside && IsAnotherLeft(target, channel));
-            if (!mayRetry || deadline.RemainingMs < pauseMs + ShortestAttemptMs)
+            if (!mayRetry || !policy.HasTimeAfter(pauseMs, deadline.RemainingMs, reply.Error?.Code == KvError.Overloaded))
                 throw reply.Error?.Code == KvError.InvalidRequest && FeatureLevelRefusal.Of(body, LevelAt(channel)) is { } refusal
                     ? new KvException(refusal, policy.OutcomeOf(reply))
                     : ToException(reply, policy.OutcomeOf(reply));
@@ -66,10 +63,9 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         }
     }
 
-    /// <summary>Waits before a retry. Returns false if the caller has cancelled, or if no time would be left for it.</summary>
-    public async ValueTask<bool> TryPauseAsync(int pauseMs, Deadline deadline, CancellationToken cancellation)
+    /// <summary>Waits before a retry. Returns false if the caller has cancelled.</summary>
+    public async ValueTask<bool> TryPauseAsync(int pauseMs, CancellationToken cancellation)
     {
-        if (deadline.RemainingMs < pauseMs + ShortestAttemptMs) return false;
         await Pause(pauseMs, cancellation).ConfigureAwait(false);
         return !cancellation.IsCancellationRequested;
     }

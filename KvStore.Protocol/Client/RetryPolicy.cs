@@ -18,6 +18,13 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
     // A queue does not drain within the shortest pauses, and each refusal costs the node CPU time.
     private const int SkippedPausesUnderOverload = 3;
 
+    // An attempt that has no time left turns what was definitely not applied into something unknown.
+    private const int ShortestAttemptMs = 50;
+
+    // An admitted write may wait this long for a saturated disk.
+    private const int ShortestAttemptUnderOverloadMs = 2_000;
+
+    private long? _reservedMs;
     private int _pauses;
     private int _opinions;
 
@@ -36,6 +43,18 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
         if ((Outcome == Outcome.Unknown && !isRepeatable) || !MayPass(reply)) return false;
         pauseMs = NextPauseMs(reply.Error?.Code == KvError.Overloaded);
         return true;
+    }
+
+    /// <summary>
+    /// Whether an attempt after the pause could end before the deadline. Under overload, a write may still use half of the
+    /// time that its first refusal has left.
+    /// </summary>
+    public bool HasTimeAfter(int pauseMs, long remainingMs, bool isOverloaded)
+    {
+        var neededMs = isOverloaded && Outcome == Outcome.NotApplied
+            ? _reservedMs ??= Math.Clamp(remainingMs / 2, ShortestAttemptMs, ShortestAttemptUnderOverloadMs)
+            : ShortestAttemptMs;
+        return remainingMs >= pauseMs + neededMs;
     }
 
     /// <summary>What is known of the effect after an attempt that is not followed by another.</summary>

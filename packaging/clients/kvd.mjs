@@ -752,8 +752,10 @@ class Nodes {
         // Either that node hangs, or many clients connect at once. Then giving up again would add to the load.
         if (isRenewal && failure.code === "unreachable" && performance.now() - now > limitMs) patienceMs = HANDSHAKE_MS;
         const mayPass = hasStatus(error, TRANSIENT) || (error.code === "http_error" && failures.attempts.includes(0));
-        // An attempt with hardly any time would only hide this error.
-        if (!mayPass || performance.now() + pauseMs >= deadline - Math.min(timeoutMs / 10, 1000)) {
+        // An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
+        const isRefused = error.code === "overloaded" && isWrite(method, path) && !failures.isUnknown;
+        const neededMs = isRefused ? Math.min(timeoutMs / 2, 2500) : Math.min(timeoutMs / 10, 1000);
+        if (!mayPass || performance.now() + pauseMs >= deadline - neededMs) {
           const isVerdict = VERDICTS.includes(error.code) && "Idempotency-Key" in headers;
           const outcome = failures.isUnknown && !isVerdict ? "unknown" : "not_applied";
           error.outcome = isWrite(method, path) ? outcome : null;

@@ -1172,8 +1172,10 @@ class _Nodes:
                 if request.is_renewal and failure.code == "unreachable" and time.monotonic() - now >= limit:
                     patience = _HANDSHAKE_SECONDS
             may_pass = error.status in _TRANSIENT or (error.code == "http_error" and 0 in failures.attempts)
-            # An attempt with hardly any time would only hide this error.
-            if not may_pass or time.monotonic() + pause >= deadline - min(timeout / 10, 1):
+            # An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
+            is_refused = error.code == "overloaded" and request.is_write and not failures.is_unknown
+            needed = min(timeout / 2, 2.5) if is_refused else min(timeout / 10, 1)
+            if not may_pass or time.monotonic() + pause >= deadline - needed:
                 is_verdict = error.code in _VERDICTS and "Idempotency-Key" in request.headers
                 outcome = "unknown" if failures.is_unknown and not is_verdict else "not_applied"
                 error.outcome = outcome if request.is_write else None

@@ -80,4 +80,17 @@ public sealed class RetryPolicyTests
         pauses[^1].ShouldBeInRange(100, 200);
         policy.Attempts.ShouldBe(20);
     }
+
+    [TestCase(true, true, 5_000, 2_000)]
+    [TestCase(true, true, 1_000, 500)]
+    [TestCase(true, false, 5_000, 50)]
+    [TestCase(false, true, 5_000, 50)]
+    public void The_last_attempt_of_a_write_has_time_to_wait_under_overload(
+        bool isWrite, bool isOverloaded, int timeoutMs, int lastAttemptMs)
+    {
+        var policy = new RetryPolicy(isWrite);
+        policy.HasTimeAfter(10, timeoutMs, isOverloaded).ShouldBeTrue();
+        policy.HasTimeAfter(10, lastAttemptMs + 10, isOverloaded).ShouldBeTrue();
+        policy.HasTimeAfter(10, lastAttemptMs + 9, isOverloaded).ShouldBeFalse();
+    }
 }
