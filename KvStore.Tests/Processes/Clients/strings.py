@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import socket
 import socketserver
 import ssl
@@ -74,6 +75,8 @@ class Server(socketserver.ThreadingTCPServer):
             reader.read(int(headers["Content-Length"] or 0))
             status, code, advice = self.failure
             document = {"schema": "kvd.error/1", "error": code, "message": "", "advice": advice, "outcome": None}
+            if status == 429:
+                document["outcome"] = "not_applied"
             if b"/leases/" in line:
                 status = 200
                 document = {"schema": "kvd.lease/1" if b"POST" in line else "kvd.write/1", "lease": "1" * 16}
@@ -181,6 +184,15 @@ def check_routes() -> None:
     assert "'code': 'no_quorum'" in failure_of(string_of(dead, servers[0], dead), 2, "get", "k")
 
 
+def check_overload() -> None:
+    """A write is retried only while a whole attempt fits. A busy machine may still shorten the last one."""
+    server = Server(right)
+    server.failure = 429, "overloaded", ""
+    assert "'outcome': 'not_applied'" in failure_of(string_of(server), 6, "put", "k", "v")
+    timeouts = re.findall(rb"timeout=(\d+)ms", server.received)
+    assert set(timeouts[:-1]) == {b"2000"}, timeouts
+
+
 def check_slow_handshakes() -> None:
     """Each handshake takes longer than an ordinary attempt of a renewal may."""
     server = Server(right)
@@ -222,7 +234,7 @@ with tempfile.TemporaryDirectory() as folder:
     dead.socket = socket.socket()
     dead.socket.bind(dead.server_address)
     for check in (check_login, check_wrong_servers, check_malformed, check_environment, check_routes,
-                  check_slow_handshakes):
+                  check_overload, check_slow_handshakes):
         check()
     if sys.argv[1] == "Blocking":
         fuzz_certificate()
