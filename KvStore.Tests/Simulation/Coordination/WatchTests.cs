@@ -88,6 +88,17 @@ internal sealed class WatchTests
     }
 
     [Test]
+    public void Reports_an_expiry_soon_after_the_clocks_have_jumped_past_it()
+    {
+        using var scene = new CoordinationScene();
+        var watcher = scene.Watch();
+        scene.Write(scene.Writer.Put(Tag + "brief") with { TtlMs = 600_000 });
+        scene.RunFor(1_000);
+        for (var node = 1; node <= 3; node++) scene.Cluster.ClockOf(node).WallOffsetMs += 600_000;
+        scene.Await(() => watcher.Events.Any(change => change.Cause == DeleteCause.Expired), 2_000);
+    }
+
+    [Test]
     public void Feeds_stay_within_their_memory_and_only_the_slow_watcher_of_the_busy_prefix_has_a_gap()
     {
         const long limit = 20_000;

@@ -162,6 +162,14 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
             _logs.Remove(log.Partition);
             Trim(log, 0);
             table.ReturnLog(host);
+            TakeAll(woken);
+        }
+    }
+
+    public void TakeAll(List<IHeldPoll> woken)
+    {
+        lock (_gate)
+        {
             woken.AddRange(_held.Values);
             _held.Clear();
         }

@@ -2,6 +2,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Watches.Replicas;
@@ -24,6 +25,11 @@ internal sealed class FeedTable(NodeContext context, ulong firstId)
     private readonly Dictionary<ReadOnlyMemory<byte>, Feed> _prefixes = new(KeyComparer.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, Feed> _keys = new(KeyComparer.Instance);
     private ulong _lastId = firstId;
+
+    /// <summary>How far the cluster time was ahead of the time since boot, at the last tick.</summary>
+    private long? _offsetMs;
+
+    private long _wakeAllAtNs = long.MaxValue;
 
     /// <summary>The memory of feeds and polls, without the changes.</summary>
     public FairShares Memory { get; } = new(context.Options.WatchBytes);
@@ -76,10 +82,13 @@ internal sealed class FeedTable(NodeContext context, ulong firstId)
     /// <summary>Answers polls whose wait is over, and ends idle feeds.</summary>
     public void Tick()
     {
+        var wakesAll = TakeClockJump();
         if (Volatile.Read(ref context.Counters.Feeds) == 0) return;
         var woken = new List<IHeldPoll>();
         lock (_gate)
         {
+            if (wakesAll)
+                foreach (var feed in _prefixes.Values.Concat(_keys.Values)) feed.TakeAll(woken);
             Check(_prefixes, woken);
             Check(_keys, woken);
         }
@@ -103,6 +112,21 @@ internal sealed class FeedTable(NodeContext context, ulong firstId)
             for (var i = start; i < Math.Min(woken.Count, start + PollsAtOnce); i++) woken[i].Answer();
             FlushScope.Leave();
         }
+    }
+
+    /// <summary>
+    /// A watcher times its poll by its next expiry, so it must learn when the clocks have jumped ahead. This returns true
+    /// a second later, when the polls that were in flight have arrived.
+    /// </summary>
+    private bool TakeClockJump()
+    {
+        var nowNs = context.NowNs;
+        var isDue = nowNs >= _wakeAllAtNs;
+        if (isDue) _wakeAllAtNs = long.MaxValue;
+        var offsetMs = context.Clock.WallMs - (nowNs / 1_000_000);
+        if (offsetMs - _offsetMs > ClockJump.ToleranceMs) _wakeAllAtNs = nowNs + NodeServices.SecondNs;
+        _offsetMs = offsetMs;
+        return isDue;
     }
 
     private void Check(Dictionary<ReadOnlyMemory<byte>, Feed> feeds, List<IHeldPoll> woken)
