@@ -75,6 +75,10 @@ internal sealed class SimulationTests
     [Test]
     public void Keeps_every_guarantee_in_short_runs() => FailuresOf(first: 4, seeds: 10, durationMs: 20_000).ShouldBeEmpty();
 
+    [Test]
+    public void A_join_that_is_retried_after_its_cancellation_leaves_no_member_without_a_node() =>
+        FailuresOf(first: 40_123, seeds: 1, durationMs: 8_000).ShouldBeEmpty();
+
     /// <summary>Then a read without any option shows whatever was acknowledged before, through any node: see the check of staleness.</summary>
     [Test]
     [Slow]
