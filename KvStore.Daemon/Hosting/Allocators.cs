@@ -9,6 +9,9 @@ namespace KvStore.Daemon.Hosting;
 /// <summary>Makes the garbage collector and malloc return the memory that the process has freed.</summary>
 internal sealed partial class Allocators : IDisposable
 {
+    /// <summary>M_TRIM_THRESHOLD of mallopt(3).</summary>
+    private const int TrimThreshold = -1;
+
     /// <summary>M_MMAP_THRESHOLD of mallopt(3).</summary>
     private const int MmapThreshold = -3;
 
@@ -25,6 +28,11 @@ internal sealed partial class Allocators : IDisposable
 
     public Allocators()
     {
+        // glibc would raise both thresholds with the largest freed block. Each thread's arena would then keep twice that
+        // size at its top, which malloc_trim does not release.
+        _ = SetMallocOption(TrimThreshold, 128 << 10);
+        _ = SetMallocOption(MmapThreshold, MemoryLimit.Divisor > 1 ? 512 << 10 : 31 << 20);
+
         if (MemoryLimit.Divisor > 1) ConfigureForSmallHost();
         _timer = new Timer(_ => Trim(), null, s_interval, s_interval);
     }
@@ -33,9 +41,6 @@ internal sealed partial class Allocators : IDisposable
 
     private static void ConfigureForSmallHost()
     {
-        // glibc would raise this threshold to the largest value, and each arena would then keep two such values.
-        _ = SetMallocOption(MmapThreshold, 512 << 10);
-
         var heapBytes = Math.Min((long)(HeapShare * MemoryLimit.Bytes), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
         AppContext.SetData("GCHeapHardLimit", (ulong)heapBytes);
         GC.RefreshMemoryLimit();
