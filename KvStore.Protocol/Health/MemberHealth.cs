@@ -23,7 +23,8 @@ public sealed class MemberHealth
 
     /// <summary>A hung disk looks the same, until writes have waited for it.</summary>
     internal static readonly Finding SlowDisk = new(
-        HealthState.Slow, "has a slow disk: fsync takes longer than 500 ms", "Check what else uses the disk, and whether the disk is healthy.");
+        HealthState.Slow, "has a slow disk: fsync takes longer than 500 ms, or table writes hang",
+        "Check what else uses the disk, and whether the disk is healthy.");
 
     /// <summary>The node can still make up a quorum, so hosts with unequal disks count as healthy.</summary>
     internal static readonly Finding SlowerDisk = new(

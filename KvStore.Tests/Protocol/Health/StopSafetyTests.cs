@@ -43,7 +43,7 @@ public sealed class StopSafetyTests
     public void A_node_with_a_slow_disk_does_not_count_towards_the_quorum()
     {
         var cluster = HealthSamples.Third(view => view with { Condition = NodeCondition.SlowDisk });
-        StopSafety.Of(cluster, [1]).Reasons.ShouldBe(["n3 has a slow disk: fsync takes longer than 500 ms"]);
+        StopSafety.Of(cluster, [1]).Reasons.ShouldBe(["n3 has a slow disk: fsync takes longer than 500 ms, or table writes hang"]);
         StopSafety.Of(cluster, [3]).IsSafe.ShouldBeTrue();
     }
 
