@@ -145,6 +145,7 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
             Volatile.Write(ref _awaitedBytes, 0);
             _job.Dispose();
             _job = null;
+            engine.Chunks.OnFlushed(_bytesInJob);
             return true;
         }
         catch (OutOfSpaceException)

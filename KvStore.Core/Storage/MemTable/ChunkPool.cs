@@ -68,16 +68,36 @@ internal sealed unsafe class ChunkPool(long keepBytes, bool poison) : IDisposabl
         NativeMemory.Free(chunk);
     }
 
+    /// <summary>Frees the kept chunks if the load is light. A busy node soon needs them again.</summary>
+    /// <param name="flushedBytes">The size of the memtables that a flush has just released.</param>
+    public void OnFlushed(long flushedBytes)
+    {
+        if (flushedBytes + UsedBytes < keepBytes / 2) Trim();
+    }
+
     /// <summary>Gives the free chunks back. Chunks in use are freed when they are returned.</summary>
     public void Dispose()
     {
+        lock (_lock) _disposed = true;
+        Trim();
+    }
+
+    /// <summary>Frees outside the lock, so that no writer waits for a system call.</summary>
+    private void Trim()
+    {
+        var chunks = new List<nint>();
         lock (_lock)
         {
-            _disposed = true;
             foreach (var stack in _free)
-                while (stack.TryPop(out var chunk)) NativeMemory.Free((void*)chunk);
+            {
+                chunks.AddRange(stack);
+                stack.Clear();
+            }
+
             _freeBytes = 0;
         }
+
+        foreach (var chunk in chunks) NativeMemory.Free((void*)chunk);
     }
 
     private static bool IsKept(int bytes) => bytes is >= SmallestChunk and <= LargestChunk && BitOperations.IsPow2(bytes);
