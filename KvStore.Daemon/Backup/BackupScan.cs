@@ -41,9 +41,10 @@ internal sealed class BackupScan(string directory)
     /// </summary>
     public BackupState Read(long nowMs, UInt128 cluster)
     {
-        (_known, _seen) = (_seen, []);
+        (_known, _seen) = (_seen, _known);
         var hasLock = File.Exists(Path.Combine(directory, SnapshotDirectory.LockName));
         var state = Scan(nowMs, cluster);
+        _known.Clear();
         state = state with { Report = state.Report with { HasIncrements = state.Report.HasIncrements || hasLock } };
         state = state with { Report = state.Report with { Copy = CopyState.Read(directory)?.ReportAt(nowMs) } };
         _hadRestorePoint |= state.Report.TimeMs > 0;

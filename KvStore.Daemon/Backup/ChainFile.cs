@@ -11,9 +11,6 @@ internal sealed record ChainFile(string Path, int Number, long TimeMs)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z.increment'";
 
-    /// <summary>The range of offsets that covers any file.</summary>
-    public static (long From, long To) AllBytes => (0, long.MaxValue);
-
     /// <summary>The size, or 0 if the file has vanished.</summary>
     public long Bytes => new FileInfo(Path) is { Exists: true } info ? info.Length : 0;
 
@@ -39,6 +36,21 @@ internal sealed record ChainFile(string Path, int Number, long TimeMs)
         var reader = new SnapshotReader(file) { ReadsIncrements = true, Verified = verified };
         reader.SkipToEnd();
         return reader;
+    }
+
+    /// <summary>Verifies the checksums as <see cref="Read"/> does, but decodes nothing. Returns the failure, or null.</summary>
+    public Exception? Verify(SnapshotBlockReader blocks, (long From, long To) verified)
+    {
+        try
+        {
+            using var file = InputFile.OpenRead(Path, bufferBytes: 0);
+            blocks.Verify(file, verified);
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e;
+        }
     }
 
     /// <summary>Like <see cref="Read"/>, but returns null if that fails.</summary>

@@ -51,7 +51,7 @@ internal sealed class ChainPruning(string newest, SnapshotHead head, Action<stri
 
     private void Count(SnapshotChain chain, UInt128 id, HashSet<UInt128> counted)
     {
-        var isIntact = ChainFile.TryRead(chain.SnapshotPath, out var problem, ChainFile.AllBytes) is not null;
+        var isIntact = ChainFile.TryRead(chain.SnapshotPath, out var problem, SnapshotBlockReader.AllBytes) is not null;
         CorruptionMark.Update(chain.SnapshotPath, !isIntact);
         if (!isIntact) warn($"kvctl: {problem}. It does not count towards --keep");
         else if (!counted.Add(id)) warn($"kvctl: {chain.SnapshotPath} is a copy. It does not count towards --keep");

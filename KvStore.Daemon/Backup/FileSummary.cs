@@ -1,3 +1,5 @@
+using KvStore.Protocol.Snapshots;
+
 namespace KvStore.Daemon.Backup;
 
 /// <summary>
@@ -21,7 +23,7 @@ internal sealed record FileSummary(long BeganMs, long TimeMs)
 
     /// <summary>Verifies the records only if the file has a <see cref="CorruptionMark"/>.</summary>
     public static FileSummary Of(ChainFile file) =>
-        Read(file, CorruptionMark.IsOn(file.Path) ? ChainFile.AllBytes : default);
+        Read(file, CorruptionMark.IsOn(file.Path) ? SnapshotBlockReader.AllBytes : default);
 
     /// <inheritdoc cref="ChainFile.Read" path="/param"/>
     public static FileSummary Read(ChainFile file, (long From, long To) verified)

@@ -1,4 +1,5 @@
 using System.Numerics;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 
@@ -82,12 +83,15 @@ internal sealed class SnapshotChain(string snapshotPath)
         var files = Files.Select(file => (File: file, file.Bytes)).ToList();
         var slices = (long)BitOperations.RoundUpToPowerOf2((ulong)(files.Sum(entry => entry.Bytes) / sliceBytes) + 1);
         var from = turn % slices * sliceBytes;
+        var blocks = new SnapshotBlockReader();
         foreach (var (file, bytes) in files)
         {
-            var (start, end) = isSuspect(file.Path) ? ChainFile.AllBytes : (from, from + sliceBytes);
+            var (start, end) = (from, from + sliceBytes);
             from -= bytes;
-            if (start > bytes || end <= 0) continue;
-            if (FileSummary.Read(file, (start, end)).Failure is { } failure) return (file, failure);
+            var failure = isSuspect(file.Path) ? FileSummary.Read(file, SnapshotBlockReader.AllBytes).Failure
+                : start <= bytes && end > 0 ? file.Verify(blocks, (start, end))
+                : null;
+            if (failure is not null) return (file, failure);
         }
 
         return null;

@@ -22,14 +22,15 @@ internal static partial class InputFile
     /// <exception cref="FileNotFoundException">The file, or a directory on the way to it, does not exist.</exception>
     /// <exception cref="UnauthorizedAccessException">This process may not read it.</exception>
     /// <exception cref="IOException">Any other failure; for example, the path is a directory.</exception>
-    public static FileStream OpenRead(string path)
+    public static FileStream OpenRead(string path, int bufferBytes = 4096)
     {
         if (path.Contains('\0')) throw Failure(NotFound, path);
         if (Directory.Exists(path)) throw Failure(IsDirectory, path);
         while (true)
         {
             var descriptor = Open(path, ReadOnlyCloseOnExec);
-            if (descriptor >= 0) return new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.Read);
+            if (descriptor >= 0)
+                return new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.Read, bufferBytes);
             if (Marshal.GetLastPInvokeError() is var errno and not Interrupted) throw Failure(errno, path);
         }
     }

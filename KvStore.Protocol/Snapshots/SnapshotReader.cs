@@ -7,22 +7,14 @@ namespace KvStore.Protocol.Snapshots;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotReader
 {
-    private readonly Stream _input;
-    private byte[] _block = new byte[SnapshotBlock.HeadBytes];
+    private readonly SnapshotBlockReader _blocks = new();
     private byte[] _records = [];
-    private int _bodyBytes;
-    private ulong _checksum;
 
     /// <exception cref="SnapshotException">This is no snapshot, or its head is corrupt.</exception>
     /// <exception cref="IOException">The stream cannot be read.</exception>
     public SnapshotReader(Stream input)
     {
-        _input = input;
-        var magic = new byte[SnapshotBlock.Magic.Length];
-        var count = input.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false);
-        if (!SnapshotBlock.Magic.SequenceEqual(magic)) throw new SnapshotException(RefusalOf(magic.AsSpan(0, count)));
-        Position = magic.Length;
-        if (ReadBlock(mayPass: false) != SnapshotBlockKind.Head) throw Corrupt("the head is missing");
+        _blocks.Begin(input);
         Head = Decode(SnapshotHead.Decode);
     }
 
@@ -44,7 +36,7 @@ public sealed class SnapshotReader
     internal (long From, long To) Verified { get; init; }
 
     /// <summary>How many bytes of the file have been read.</summary>
-    public long Position { get; private set; }
+    public long Position => _blocks.Position;
 
     /// <summary>A field of the current part.</summary>
     public ushort Partition => BinaryPrimitives.ReadUInt16LittleEndian(Body);
@@ -56,29 +48,28 @@ public sealed class SnapshotReader
     public uint Number => BinaryPrimitives.ReadUInt32LittleEndian(Body[4..]);
 
     /// <summary>Where the current block begins, and the checksum that seeds its own.</summary>
-    internal (long Position, ulong Seed) Place { get; private set; }
+    internal (long Position, ulong Seed) Place => _blocks.Place;
 
-    private ReadOnlySpan<byte> Body => _block.AsSpan(SnapshotBlock.HeadBytes, _bodyBytes);
+    private ReadOnlySpan<byte> Body => _blocks.Body;
 
     /// <summary>Moves to the next part. False after the last one: then <see cref="End"/> is there.</summary>
     /// <exception cref="SnapshotException">The file is corrupt or incomplete, or belongs to a newer release.</exception>
     /// <exception cref="IOException">The stream cannot be read.</exception>
-    public bool MoveNext() => MoveNext(mayPass: false);
+    public bool MoveNext() => MoveNext(skipsRecords: false);
 
     /// <summary>Moves to the part at a <see cref="Place"/> that an earlier reader of the same file has seen.</summary>
     /// <exception cref="SnapshotException">The file has changed.</exception>
     internal void MoveTo((long Position, ulong Seed) place)
     {
-        (Position, _checksum) = place;
-        _input.Position = place.Position;
-        if (!MoveNext()) throw Corrupt("the file has changed since it was verified");
+        _blocks.Seek(place);
+        if (!MoveNext()) throw _blocks.Corrupt("the file has changed since it was verified");
     }
 
     /// <summary>Reads only the end, and skips the records. The stream must be seekable.</summary>
     /// <exception cref="SnapshotException">As for <see cref="MoveNext()"/>, but corrupt records are not noticed.</exception>
     public SnapshotEnd SkipToEnd()
     {
-        MoveNext(mayPass: true);
+        MoveNext(skipsRecords: true);
         return End!;
     }
 
@@ -86,11 +77,11 @@ public sealed class SnapshotReader
     /// <exception cref="SnapshotException">They cannot be decompressed.</exception>
     public ReadOnlySpan<byte> Records() => SnapshotPart.Unpack(Body, ref _records);
 
-    private bool MoveNext(bool mayPass)
+    private bool MoveNext(bool skipsRecords)
     {
         while (End is null)
         {
-            switch (ReadBlock(mayPass))
+            switch (_blocks.Read(skipsRecords ? Verified : SnapshotBlockReader.AllBytes))
             {
                 case SnapshotBlockKind.Previous when !ReadsIncrements:
                     throw new SnapshotException("this is an increment, which has only changes: name its snapshot's directory, and add --at");
@@ -100,62 +91,22 @@ public sealed class SnapshotReader
                 case SnapshotBlockKind.Tokens:
                     Tokens = Decode(SnapshotTokens.Decode);
                     continue;
-                case SnapshotBlockKind.Records when mayPass:
+                case SnapshotBlockKind.Records when skipsRecords:
                 case >= SnapshotBlockKind.FirstOptional:
                     continue;
-                case SnapshotBlockKind.Records when _bodyBytes >= SnapshotPart.HeadBytes:
+                case SnapshotBlockKind.Records when Body.Length >= SnapshotPart.HeadBytes:
                     return true;
                 case SnapshotBlockKind.End:
                     End = Decode(SnapshotEnd.Decode);
-                    if (_input.ReadByte() >= 0) throw Followed();
+                    _blocks.RequireEndOfFile();
                     break;
                 case var kind:
-                    throw Corrupt($"there is a block of kind {(byte)kind}, which this release does not know");
+                    throw _blocks.Corrupt($"there is a block of kind {(byte)kind}, which this release does not know");
             }
         }
 
         return false;
     }
-
-    /// <param name="mayPass">Passes over the body of a block with records.</param>
-    private SnapshotBlockKind ReadBlock(bool mayPass)
-    {
-        var head = _block.AsSpan(0, SnapshotBlock.HeadBytes);
-        if (!TryFill(head)) throw Incomplete();
-        var checksum = BinaryPrimitives.ReadUInt64LittleEndian(head);
-        var length = BinaryPrimitives.ReadUInt32LittleEndian(head[8..]);
-        var kind = (SnapshotBlockKind)head[12];
-        if (length > SnapshotBlock.MaxBodyBytes) throw Corrupt($"a block has {length} bytes");
-        _bodyBytes = (int)length;
-        var isVerified = Position >= Verified.From && Position < Verified.To;
-        var isPassed = mayPass && kind == SnapshotBlockKind.Records && !isVerified;
-        if (isPassed) Pass(length);
-        else ReadBody(checksum);
-        (Place, _checksum) = ((Position, _checksum), checksum);
-        Position += SnapshotBlock.HeadBytes + length;
-        return kind;
-    }
-
-    private void ReadBody(ulong checksum)
-    {
-        var bytes = SnapshotBlock.HeadBytes + _bodyBytes;
-        if (_block.Length < bytes)
-        {
-            var larger = GC.AllocateUninitializedArray<byte>(Math.Max(bytes, Math.Min(2 * _block.Length, SnapshotBlock.MaxBodyBytes)));
-            _block.AsSpan(0, SnapshotBlock.HeadBytes).CopyTo(larger);
-            _block = larger;
-        }
-
-        if (!TryFill(_block.AsSpan(SnapshotBlock.HeadBytes, _bodyBytes))) throw Incomplete();
-        if (SnapshotBlock.ChecksumOf(_block.AsSpan(0, bytes), _checksum) != checksum) throw Corrupt("a checksum is wrong");
-    }
-
-    private void Pass(uint bytes)
-    {
-        if (_input.Seek(bytes, SeekOrigin.Current) > _input.Length) throw Incomplete();
-    }
-
-    private bool TryFill(Span<byte> bytes) => _input.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false) == bytes.Length;
 
     private T Decode<T>(Func<ReadOnlySpan<byte>, T> decode)
     {
@@ -165,27 +116,7 @@ public sealed class SnapshotReader
         }
         catch (Wire.WireException malformed)
         {
-            throw Corrupt(malformed.Message);
+            throw _blocks.Corrupt(malformed.Message);
         }
     }
-
-    /// <summary>Says what an input is that does not begin as a snapshot.</summary>
-    private string RefusalOf(ReadOnlySpan<byte> first)
-    {
-        if (first.IsEmpty) return "the input is empty: check the command that has saved or copied the snapshot";
-        Span<byte> more = stackalloc byte[1024];
-        ReadOnlySpan<byte> start = [.. first, .. more[.._input.ReadAtLeast(more, more.Length, false)]];
-        if (FileSignature.RefusalOf(start) is { } refusal) return refusal;
-        return start.IndexOf(SnapshotBlock.Magic) is > 0 and var at
-            ? $"{at} other bytes precede the snapshot. Cut them off with 'tail -c +{at + 1} FILE > NEW'"
-            : "this is not a snapshot of kvd";
-    }
-
-    private SnapshotException Followed() => new(
-        $"the first {Position} bytes are a whole snapshot, but something follows the end, such as a message or "
-        + $"another snapshot. Cut it off with 'head -c {Position} FILE > NEW'");
-
-    private SnapshotException Corrupt(string what) => new($"the snapshot is corrupt at byte {Position}: {what}");
-
-    private SnapshotException Incomplete() => new($"the snapshot is incomplete: it ends after byte {Position}");
 }

@@ -110,6 +110,28 @@ internal sealed class BackupReportTests
     }
 
     [Test]
+    public void A_turn_allocates_no_buffer_for_each_increment()
+    {
+        const int Increments = 200;
+        for (var second = 0; second < Increments; second++) _folder.Increment(Ms("04:03") + (1000 * second));
+        var chain = SnapshotDirectory.Chains(_folder.Path).Single();
+        chain.FindCorrupt(turn: 0, _ => false).ShouldBeNull();
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        chain.FindCorrupt(turn: 1, _ => false).ShouldBeNull();
+        ((GC.GetAllocatedBytesForCurrentThread() - before) / Increments).ShouldBeLessThan(1024);
+    }
+
+    [Test]
+    public void A_turn_finds_a_file_of_the_wrong_length([Values(-1, 1)] int change)
+    {
+        using (var file = File.OpenWrite(_files[1])) file.SetLength(file.Length + change);
+        var found = SnapshotDirectory.Chains(_folder.Path).Single().FindCorrupt(turn: 0, _ => false).ShouldNotBeNull();
+        found.File.Path.ShouldBe(_files[1]);
+        found.Failure.Message.ShouldContain(change < 0 ? "is incomplete" : "something follows the end");
+    }
+
+    [Test]
     public void A_directory_that_hangs_blocks_one_thread_and_no_reader()
     {
         using var mount = new SemaphoreSlim(1);

@@ -32,7 +32,7 @@ internal sealed class ChainCopy(SnapshotChain chain, Rclone remote, Dictionary<s
     /// <summary>The mark makes the next save begin a new chain.</summary>
     private static FileSummary Verify(ChainFile file)
     {
-        var summary = FileSummary.Read(file, ChainFile.AllBytes);
+        var summary = FileSummary.Read(file, SnapshotBlockReader.AllBytes);
         if (summary.Failure is SnapshotException) CorruptionMark.Update(file.Path, isCorrupt: true);
         return summary;
     }

@@ -45,7 +45,7 @@ internal sealed class CopyVerification(Rclone remote, ReadBack? last, bool isTra
     {
         try
         {
-            var reader = new SnapshotReader(copy) { ReadsIncrements = true, Verified = ChainFile.AllBytes };
+            var reader = new SnapshotReader(copy) { ReadsIncrements = true, Verified = SnapshotBlockReader.AllBytes };
             reader.SkipToEnd();
             return id is null || reader.Head.Id == id ? null : "it is another backup than the local file";
         }

@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
@@ -32,7 +33,7 @@ internal static class BrokenChain
         FileSummary Verify(ChainFile file)
         {
             cancellation.ThrowIfCancellationRequested();
-            return FileSummary.Read(file, ChainFile.AllBytes);
+            return FileSummary.Read(file, SnapshotBlockReader.AllBytes);
         }
     }
 
