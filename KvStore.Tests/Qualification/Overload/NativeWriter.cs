@@ -16,7 +16,7 @@ internal sealed class NativeWriter(FrameConnection connection, WriteMode mode) :
     private readonly ArrayBufferWriter<byte> _body = new();
     private ulong _lastId;
 
-    public static async Task<IHeavyWriter> ConnectAsync(KvdProcess node, Credentials token, WriteMode mode)
+    public static async Task<IHeavyWriter> ConnectAsync(KvdProcess node, Credentials? token, WriteMode mode)
     {
         var (connection, _) = await Dialler.DialAsync(
             node.Endpoint, new Hello { Name = "heavy" }, Eventually.Deadline, CancellationToken.None,
@@ -30,7 +30,7 @@ internal sealed class NativeWriter(FrameConnection connection, WriteMode mode) :
 
     public Task<string> PutAsync(string key, byte[] value)
     {
-        var answer = _answers[++_lastId] = new TaskCompletionSource<string>();
+        var answer = _answers[++_lastId] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         _body.ResetWrittenCount();
         WriteRequest.Encode(_body, mode, [new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes(key), value)]);
         return connection.TrySend(FrameType.Write, _lastId, _body.WrittenSpan)
