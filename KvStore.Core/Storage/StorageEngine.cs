@@ -96,6 +96,9 @@ public sealed class StorageEngine : IDisposable
     /// </summary>
     public bool IsFull => WriteController.Pressure(MemTables.Bytes, Level0Backlog) == WritePressure.Stall;
 
+    /// <inheritdoc cref="WriteController.RateLimit"/>
+    internal uint WriteRateLimit => _space.IsShort ? 0 : WriteController.RateLimit(MemTables.Bytes);
+
     /// <summary>Whether full memtables wait for their flush, which takes most of a saturated disk.</summary>
     internal bool HasFlushDebt => MemTables.Bytes >= _options.MemTableBytes;
 

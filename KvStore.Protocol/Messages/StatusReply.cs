@@ -204,6 +204,9 @@ public sealed partial record StatusReply
     /// <summary>The tokens in use and the certificates that expire soon, or have expired.</summary>
     internal IReadOnlyList<ExpiryWarning> Expiries { get; init; } = [];
 
+    /// <summary>The bytes a second that it can take without a write stall. 0 means no limit.</summary>
+    internal uint WriteRateLimit { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -266,6 +269,7 @@ public sealed partial record StatusReply
         writer.UInt32(StaleReplicas);
         writer.Bool(IsOverloaded);
         writer.List(Expiries, ExpiryWarning.Encode);
+        writer.UInt32(WriteRateLimit);
         writer.Complete();
     }
 
@@ -331,6 +335,7 @@ public sealed partial record StatusReply
             StaleReplicas = reader.ReadUInt32(),
             IsOverloaded = reader.ReadBool(),
             Expiries = reader.ReadList(ExpiryWarning.Decode, ExpiryWarning.MaxCount),
+            WriteRateLimit = reader.ReadUInt32(),
         };
     }
 }

@@ -75,6 +75,28 @@ internal sealed class OverloadTests
         MustBeApplied(light);
     }
 
+    [TestCase(true, 2)]
+    [TestCase(false, 2)]
+    [TestCase(false, 1)]
+    public void A_heavy_client_leaves_memory_for_a_light_one_during_a_long_flush(bool onPrimary, int onFollowers)
+    {
+        const int seconds = 30;
+        using var cluster = new SimCluster(1, 3, 16, Options with { MemTableBytes = 64 << 20 }).Led(12_000 * Ms);
+        var primary = cluster.WithSyncs(20, 20, 20).LeaderOf("{a}");
+        var slow = Enumerable.Range(1, 3).Except([primary]).Take(onFollowers).Concat(onPrimary ? [primary] : []);
+        foreach (var node in slow) cluster.SchedulerOf(node).IsHeld = lane => lane == "flush";
+        var (large, small) = (Put(256 << 10), Put(100));
+        var heavy = Send(cluster, 80, seconds, key => large([.. "{a}"u8, .. key]));
+        var light = Send(cluster, 20, seconds, key => small([.. "{a}"u8, .. key]), host: 2);
+
+        cluster.World.RunFor((seconds + 5) * 1_000 * Ms);
+
+        MustBeApplied(light);
+        var lateWrites = heavy.TakeLast(2 * 80).Count(reply => reply.Type == FrameType.WriteReply);
+        lateWrites.ShouldBeGreaterThan(onFollowers == 1 ? 30 : 0, "no flow starves, and one bad disk limits none");
+        cluster[1].Health!.Sentence.ShouldContain("table writes hang");
+    }
+
     [Test]
     public void A_long_sync_of_a_large_value_does_not_count_as_slow()
     {

@@ -58,6 +58,7 @@ public sealed class Shard : IWorkItem
     private long _oldestAtRiskNs;
     private readonly ShardTimer _timer;
     private readonly ThrottledWrites _throttled;
+    private readonly FlowRateLimit _rateLimit = new();
     private readonly HeldRenewals _renewals = new();
     private bool _stopping;
     private bool _awaitsLog;
@@ -335,13 +336,15 @@ public sealed class Shard : IWorkItem
         }
     }
 
-    /// <summary>Returns false if the write belongs to a heavy flow, and would wait too long.</summary>
+    /// <summary>Returns false if the write belongs to a heavy flow, and would wait too long or cause a write stall.</summary>
     private bool TryAdmit(PendingWrite write, out long pauseNs)
     {
         pauseNs = 0;
         if (write.Flow is { } flow)
         {
-            if (Backlog.Refuses(flow, write.EntryLength, NowNs) && _replicas.GetValueOrDefault(write.Partition) is { LeadsQuorum: true }) return false;
+            var waitsTooLong = Backlog.Refuses(flow, write.EntryLength, NowNs);
+            if (_replicas.GetValueOrDefault(write.Partition) is { LeadsQuorum: true } replica
+                && (waitsTooLong || !_rateLimit.TryAdmit(Context, replica.Raft, flow, write.EntryLength, NowNs))) return false;
             write.Ticket = Backlog.TicketFor(flow, write.EntryLength, NowNs);
         }
 

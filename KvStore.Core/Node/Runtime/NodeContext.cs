@@ -131,6 +131,9 @@ internal sealed class NodeContext
 
     public OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
 
+    /// <summary>The rate limits of the nodes that have one. Null unless this node is overloaded. Any thread.</summary>
+    public IReadOnlyDictionary<NodeId, long>? WriteRateLimits { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();
 

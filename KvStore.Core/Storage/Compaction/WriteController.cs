@@ -31,6 +31,9 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     /// <summary>A history keeps the old and the new value beside the record.</summary>
     private const double MaxExpansion = 3;
 
+    /// <summary>A rate limit reaches the peers a second late. For a shorter flush, that would cost much throughput.</summary>
+    private const long LongFlushNs = 5_000_000_000;
+
     private readonly Lock _lock = new();
     private readonly int _slowTables = 3 * options.Level0CompactionTables;
     private readonly int _fullTables = 5 * options.Level0CompactionTables;
@@ -81,6 +84,17 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
         if (Pressure(memTableBytes, level0Tables) != WritePressure.SlowDown) return;
         var now = clock.BootTimeNs;
         lock (_lock) _paidAtNs = Math.Max(_paidAtNs, Math.Min(now + LongestPauseForOthersNs, PaidAtWith(bytes, memTableBytes, level0Tables, now)));
+    }
+
+    /// <summary>The logged bytes a second with which the memtables outlast a long flush. 0 means no limit.</summary>
+    /// <remarks>It trusts no estimate: the flush may take as long again, and each write may have a history.</remarks>
+    public uint RateLimit(long memTableBytes)
+    {
+        if (memTableBytes < 1.5 * options.MemTableBytes) return 0;
+        var elapsedNs = clock.BootTimeNs - Volatile.Read(ref _flushBeganNs);
+        if (elapsedNs < LongFlushNs) return 0;
+        var freeBytes = (2 * options.MemTableBytes) - memTableBytes;
+        return (uint)Math.Clamp(freeBytes / (MaxExpansion + 1) / elapsedNs * NsPerSecond, 1, uint.MaxValue);
     }
 
     public void OnLogged(long bytes) => Interlocked.Add(ref _unflushedLogBytes, bytes);

@@ -53,6 +53,7 @@ internal static class RandomStatus
         RebuildNotes = RandomList(r, 3, m => new RebuildNote(U16(m), Text(m), U16(m) % 2 == 0)),
         ConfiguredZone = Text(r),
         StaleReplicas = U16(r),
+        WriteRateLimit = U16(r),
         IsOverloaded = U16(r) % 2 == 0,
         Expiries = [new ExpiryWarning($"what {U16(r)}", $"advice {U16(r)}")],
         FreeBytes = U64(r),

@@ -36,6 +36,19 @@ public sealed class WriteControllerTests
         controller.FlushPauseNs(activeBytes: megabytesPerSecond * 10_000).ShouldBe(pauseMs * 1_000_000L);
     }
 
+    [TestCase(4, 120, 0)]
+    [TestCase(8, 95, 0)]
+    [TestCase(8, 96, 1 << 20)]
+    [TestCase(16, 112, 256 << 10)]
+    [TestCase(16, 130, 1)]
+    public void Only_a_long_flush_with_little_memory_has_a_rate_limit(int seconds, long memTableMiB, int limit)
+    {
+        var controller = new WriteController(_time, _options);
+        controller.OnFlushBegun(_options.MemTableBytes);
+        _time.Advance(seconds * NsPerSecond);
+        controller.RateLimit(memTableMiB << 20).ShouldBe((uint)limit);
+    }
+
     [Test]
     public void Writes_that_a_history_triples_are_paced_earlier_and_three_times_as_long()
     {

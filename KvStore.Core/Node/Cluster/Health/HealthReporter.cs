@@ -119,6 +119,7 @@ internal sealed class HealthReporter(
             ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
             Condition = heartbeats.ConditionOf(context.Self),
             IsOverloaded = context.Overload.IsSustained(context.NowNs) || HeapLimit.Overload.IsSustained(context.NowNs),
+            WriteRateLimit = context.Storage().WriteRateLimit,
             SkewMs = heartbeats.SkewMs,
             AtRiskWrites = (ulong)unreplicated.AtRisk,
             DetachedWrites = (ulong)unreplicated.Detached,

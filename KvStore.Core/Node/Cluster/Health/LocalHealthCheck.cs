@@ -92,6 +92,16 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
         context.BaseWriteNs = BaseWriteNs(isOverloaded, nowNs);
+        context.WriteRateLimits = context.Overload.IsSustained(nowNs) ? WriteRateLimits() : null;
+    }
+
+    private Dictionary<NodeId, long> WriteRateLimits()
+    {
+        var limits = new Dictionary<NodeId, long>();
+        if (context.Storage().WriteRateLimit is > 0 and var own) limits[context.Self] = own;
+        foreach (var peer in peers.Values)
+            if (peer is { Alive: true, Report.WriteRateLimit: > 0 and var limit }) limits[peer.Id] = limit;
+        return limits;
     }
 
     /// <summary>
@@ -132,7 +142,9 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private void ExamineStall(long nowNs)
     {
         var storage = context.Storage();
-        if (storage.Pressure != WritePressure.Stall) _stall = null;
+
+        // The rate limit of an overloaded node would postpone the stall, and so hide the hang.
+        if (storage.Pressure != WritePressure.Stall && storage.WriteRateLimit == 0) _stall = null;
         else if (storage.WrittenTableBytes != _stall?.TableBytes) _stall = (storage.WrittenTableBytes, nowNs);
         if (IsStallHung(nowNs)) _slowDiskUntilNs = nowNs + RememberedNs;
     }
