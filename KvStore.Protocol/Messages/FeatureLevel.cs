@@ -68,6 +68,7 @@ public sealed record FeatureLevel(byte Number, string Release)
         new(3, "0.3"),
         new(4, "0.4"),
         new(5, "0.5"),
+        new(6, "0.6"),
     ];
 
     public static FeatureLevel First => s_all[0];

@@ -12,7 +12,7 @@ import { hostname, uptime } from "node:os";
 import { emitWarning, env, platform } from "node:process";
 import * as tls from "node:tls";
 
-export const version = "0.5.0";
+export const version = "0.6.0";
 
 /** After these statuses, another node or a later attempt may succeed. 0 stands for no response. */
 const TRANSIENT = [0, 429, 502, 503, 504];
