@@ -62,10 +62,11 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     public CtlContext Stamped(int keys) =>
         settings.WriteOrigin.IsManual ? WritingAs(settings.WriteOrigin with { Stamp = ChangeStamp.For(keys) }) : this;
 
-    /// <summary>Returns a context that reads answers from the terminal, for a command that reads its data from a pipe.</summary>
-    public CtlContext AtTerminal() => streams is { InIsTerminal: false, ErrorIsTerminal: true } && streams.OpenTerminal() is { } terminal
-        ? new(streams with { OpenInput = () => terminal, InIsTerminal = true }, settings, endsUnread, interrupted)
-        : this;
+    /// <summary>Prints a warning, if there is one.</summary>
+    public void Warn(string? warning)
+    {
+        if (warning is not null) Say($"kvctl: {warning}");
+    }
 
     /// <summary>Returns a context that another token interrupts.</summary>
     public CtlContext Until(CancellationToken cancellation) => new(streams, settings, endsUnread, cancellation);

@@ -42,7 +42,7 @@ internal sealed class UndoPlan(int partitions)
             .Select(author => $"{author}").Order(StringComparer.Ordinal),
     ];
 
-    /// <summary>What the user must confirm, because the plan may undo more than one mistake.</summary>
+    /// <summary>The warnings that the plan may undo more than one mistake.</summary>
     /// <param name="token">The name of the user's token, or empty.</param>
     public IEnumerable<string> Doubts(string token)
     {

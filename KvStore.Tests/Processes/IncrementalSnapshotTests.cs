@@ -74,16 +74,17 @@ internal sealed class IncrementalSnapshotTests
     }
 
     [Test]
-    public async Task On_a_terminal_a_restore_asks_before_it_changes_anything()
+    public async Task On_a_terminal_a_restore_names_the_keys_that_it_deletes()
     {
         _cluster.With("asked/old", "right");
         Save();
         _cluster.With("asked/old", "wrong").With("asked/new", "v");
         string[] restore =
             ["--endpoints", _cluster.Nodes[0].LocalSocket, "snapshot", "restore", _directory, "--at", "latest", "--prefix", "asked/", "--overwrite"];
-        (await CtlRun.AnsweringAsync("n\n", restore, [])).Error.ShouldMatch(@"(?s)delete  asked/new\n.*Keys to delete: 1\. Continue");
-        _cluster.OutputOf("get", "asked/old", "--quorum").ShouldBe("wrong");
-        (await CtlRun.AnsweringAsync("y\n", restore, [])).Out.ShouldContain("replaced: 1, deleted: 1");
+        var run = await CtlRun.AnsweringAsync("", restore, []);
+        run.Error.ShouldMatch(@"(?s)delete  asked/new\n.*Keys to delete: 1\.\n");
+        _cluster.OutputOf("get", "asked/old", "--quorum").ShouldBe("right");
+        run.Out.ShouldContain("replaced: 1, deleted: 1");
     }
 
     [Test]

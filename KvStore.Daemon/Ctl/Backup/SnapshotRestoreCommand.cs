@@ -27,6 +27,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
         AddOptions(_merge, _tokens, _onlyToken, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);
+        _plan.Yes.Hidden = true;
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
@@ -56,7 +57,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
         var shown = parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : (PlanDetail?)null;
-        return await RestoreAsync(restore, shown, asks: !parse.GetValue(_plan.Yes), context);
+        return await RestoreAsync(restore, shown, context);
     }
 
     /// <summary>With a clock that is ahead, an age would choose a restore point that has the mistake.</summary>
@@ -96,11 +97,11 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
     }
 
-    private static async Task<int> RestoreAsync(PrefixRestore restore, PlanDetail? shown, bool asks, CtlContext context)
+    private static async Task<int> RestoreAsync(PrefixRestore restore, PlanDetail? shown, CtlContext context)
     {
         try
         {
-            return await restore.RunAsync(shown, asks);
+            return await restore.RunAsync(shown);
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException && restore.HasWritten)
         {

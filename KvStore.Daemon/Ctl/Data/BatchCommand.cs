@@ -71,7 +71,7 @@ internal sealed class BatchCommand : CtlCommand
             var keys = ChangeStamp.KeysOf(operations);
             context = context.Stamped(keys.Length);
             await using var client = await context.ConnectAsync(options.RequestId);
-            await OverwriteWarning.ConfirmAsync(client, keys, asks: !parse.GetValue(_mode.Yes), context);
+            await OverwriteWarning.SayAsync(client, keys, options.Mode, context);
             using var names = new NamesRequest(client);
             var start = Stopwatch.GetTimestamp();
             try

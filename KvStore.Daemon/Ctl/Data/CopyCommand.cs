@@ -42,8 +42,7 @@ internal sealed class CopyCommand : CtlCommand
         if (from.AsSpan().StartsWith(to) || to.AsSpan().StartsWith(from))
             throw new UsageException("FROM and TO overlap: choose prefixes of which neither begins with the other");
         var isPlan = parse.GetValue(_plan.Plan);
-        var asks = !parse.GetValue(_plan.Yes);
-        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks && !isPlan);
+        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks: !isPlan && !parse.GetValue(_plan.Yes));
 
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
@@ -56,7 +55,7 @@ internal sealed class CopyCommand : CtlCommand
         await plan.ReadAsync(client, wanted.Select(put => put.Key), context);
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
         if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
-        return await new PlanRun(client, plan, to, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
+        return await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
     }
 
     private static byte[] PrefixOf(string word)

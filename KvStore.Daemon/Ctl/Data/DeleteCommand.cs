@@ -43,7 +43,7 @@ internal sealed class DeleteCommand : CtlCommand
             var bytes = _keyBase64.Prefix(parse, prefix);
             if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
             var mode = _mode.Mode(parse, context.Settings.Write, conditional: false);
-            return new PrefixDeletion(bytes, mode, asks: !parse.GetValue(_mode.Yes), context.ToTheEnd()).RunAsync();
+            return new PrefixDeletion(bytes, mode, context.ToTheEnd()).RunAsync();
         }
 
         if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
@@ -56,6 +56,6 @@ internal sealed class DeleteCommand : CtlCommand
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
         var held = _mode.Held(parse, context, keys);
-        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, held) { Asks = !parse.GetValue(_mode.Yes) }.RunAsync(keys, default);
+        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, held).RunAsync(keys, default);
     }
 }

@@ -91,14 +91,16 @@ internal sealed class ImportCommand : CtlCommand
             var keys = await input.KeysAsync(format, prefix, parse.GetValue(_offset) ?? 0, startMs, context.Interrupted);
             var scope = keys is { Count: > 0 and <= ChangeStamp.MaxKeys } ? keys.Aggregate(RecordedCommand.CommonPrefix).ToArray() : prefix;
             var history = await HistoryCost.AskAsync(client, scope, context);
+            var existing = ifAbsent ? await ExistingKeys.TakeFromAsync(keys, scope, client, context) : null;
             var undo = new UndoOffer(context, client.KnownTopology!, scope, history.Reply, keys);
-            if (!ifAbsent && keys is not { Count: 0 }) await WarnAsync(client, undo, scope, keys, parse);
+            if (!ifAbsent && keys is not { Count: 0 }) await WarnAsync(client, undo, scope, keys, mode);
 
             await using var stamped = await undo.Context.ReconnectAsync(client);
             var records = new ImportRecords(format, prefix, () => Math.Max(startMs, BulkWriter.NowMs(stamped)));
             writer = new BulkWriter(stamped, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
                 History = history.For(undo),
+                Existing = existing,
             };
             await using (writer)
             {
@@ -128,12 +130,12 @@ internal sealed class ImportCommand : CtlCommand
     }
 
     /// <summary>Says if the import may replace values for good.</summary>
-    private async Task WarnAsync(KvClient client, UndoOffer undo, byte[] prefix, IEnumerable<ReadOnlyMemory<byte>>? keys, ParseResult parse)
+    private static async Task WarnAsync(
+        KvClient client, UndoOffer undo, byte[] prefix, IEnumerable<ReadOnlyMemory<byte>>? keys, WriteMode mode)
     {
-        var asks = !parse.GetValue(_plan.Yes);
-        var context = parse.GetRequiredValue(_source) == "-" ? undo.Context.AtTerminal() : undo.Context;
-        if (undo.Warning is null) await OverwriteWarning.ConfirmAsync(client, keys ?? [], asks, context);
-        else if (await OverwriteWarning.MayHaveKeysAsync(client, prefix, context)) await Confirmation.WarnAsync(context, undo.Warning, asks);
+        var context = undo.Context;
+        if (undo.Warning is null) await OverwriteWarning.SayAsync(client, keys ?? [], mode, context);
+        else if (await OverwriteWarning.MayHaveKeysAsync(client, prefix, mode, context)) context.Warn(undo.Warning);
     }
 
     private static async Task ConfirmAsync(byte[]? prefix, bool replaces, bool asks, CtlContext context)

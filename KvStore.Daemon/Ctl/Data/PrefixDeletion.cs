@@ -13,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Data;
 /// `delete --prefix`: lists the keys, because the command's stamp needs their number, and deletes them in batches. It is
 /// not atomic, because the keys are in many partitions.
 /// </summary>
-internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, CtlContext context)
+internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext context)
 {
     private BulkWriter? _writer;
     private UndoOffer? _undo;
@@ -22,7 +22,7 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, C
 
     public async Task<int> RunAsync()
     {
-        await Confirmation.WarnAsync(context, prefix[^1] == '*' ? null : KeyPrefix.OpenEndOf(prefix, []), asks);
+        context.Warn(prefix[^1] == '*' ? null : KeyPrefix.OpenEndOf(prefix, []));
         await Confirmation.AskAfterFallbackAsync(context, $"Delete all keys under '{KeyText.Display(prefix)}'");
         try
         {
@@ -64,8 +64,7 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, bool asks, C
 
         _undo = new UndoOffer(context, client.KnownTopology!, prefix, history.Reply, keys);
         var isRecorded = history.Reply is { ClockMs: > 0, Policies.IsEmpty: false };
-        if (keys.Count > 0)
-            await Confirmation.WarnAsync(context, _undo.Warning ?? (isRecorded ? await RiskOfAsync(client, _undo) : null), asks);
+        if (keys.Count > 0) context.Warn(_undo.Warning ?? (isRecorded ? await RiskOfAsync(client, _undo) : null));
 
         await using var stamped = await _undo.Context.ReconnectAsync(client);
         await using var writer = new BulkWriter(

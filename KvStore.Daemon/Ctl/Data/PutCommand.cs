@@ -62,7 +62,7 @@ internal sealed class PutCommand : CtlCommand
         var value = await ValueAsync(parse, context);
         if (value.Length is > RecordedChange.MaxValueBytes and <= Limits.ValueBytes && context.Streams.ErrorIsTerminal)
             context.Say($"kvctl: no history keeps a value above {RecordedChange.MaxValueBytes >> 10} KiB, so only a backup can bring this one back");
-        var run = new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held) { Asks = !parse.GetValue(_mode.Yes) };
+        var run = new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held);
         if (value.Length <= Limits.ValueBytes) return await run.RunAsync([key], value);
         var tooLarge = new RequestError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
         return context.ToTheEnd().Fail(tooLarge with { Advice = "compress it, or split it over several keys" }, key, options.Mode.Name());

@@ -17,9 +17,6 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
     /// <summary>How many deletes are in flight at once.</summary>
     private const int AtOnce = 128;
 
-    /// <summary>Whether it asks on a terminal before a write without an undo.</summary>
-    public bool Asks { get; init; }
-
     /// <param name="value">The value of the operation; empty for deletes.</param>
     public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
     {
@@ -37,7 +34,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         await using (client)
         {
             if (kind != WriteKind.Add && options.Condition != WriteCondition.IfAbsent)
-                await OverwriteWarning.ConfirmAsync(client, Distinct(keys), Asks, context);
+                await OverwriteWarning.SayAsync(client, Distinct(keys), options.Mode, context);
             using var names = new NamesRequest(client);
             var early = await DeleteMissingAsync(client, keys);
             var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;

@@ -42,7 +42,12 @@ internal sealed class HistoryEnableCommand : AdminCommand
         var present = new HistoryPolicies([.. (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies]).Find(prefix);
         var before = present?.HasPrefix(prefix) == true ? present : null;
         if (present is not null)
-            await Confirmation.WarnAsync(context, await LossOfAsync(client, present, change.ResultAfter(before), context), !parse.GetValue(_yes));
+        {
+            // A cluster of release 0.3 had no manual policy, so the first policy of a prefix never asked.
+            var asks = !parse.GetValue(_yes) && (isManual || !present.IsManual);
+            var loss = await LossOfAsync(client, present, change.ResultAfter(before), context);
+            await Confirmation.WarnAsync(context, loss, asks);
+        }
 
         await PolicySurvey.ChangeAsync(client, change, prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
@@ -79,11 +84,11 @@ internal sealed class HistoryEnableCommand : AdminCommand
         if (!inherits)
         {
             return $"the new history begins empty, which deletes past values {example}. "
-                + "To keep them, first run 'sudo kvctl cluster finalize-upgrade'";
+                + "After 'sudo kvctl cluster finalize-upgrade', a new history keeps them";
         }
 
         return lowered ?? $"earlier manual changes, {example}, stay for 'kvctl undo'. "
-            + "But 'rollback --to' will refuse earlier times here, so roll back first if you need that";
+            + "But 'rollback --to' will refuse earlier times here";
     }
 }
 

@@ -111,7 +111,6 @@ internal sealed class SimGateway : IAsyncDisposable
                 Interfere();
                 return PipeReader.Create(new MemoryStream(Encoding.UTF8.GetBytes(Piped ?? $"{Answer}\n"))).AsStream();
             }),
-            OpenTerminal = () => new MemoryStream(Encoding.UTF8.GetBytes($"{Answer}\n")),
             InIsTerminal = isTerminal && Piped is null,
             OutIsTerminal = isTerminal,
             ErrorIsTerminal = isTerminal,

@@ -149,7 +149,6 @@ _kvctl() {
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--quiet:print only errors'
-            '--yes:do not ask on a terminal'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -182,7 +181,6 @@ _kvctl() {
             ) ;;
         'delete') asks=keys offers=(
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
-            '--yes:do not ask on a terminal'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-present:write only if the key exists; implies --strong'
@@ -249,7 +247,6 @@ _kvctl() {
             '--request-id:idempotency key\: a retry returns the first write'\''s outcome instead of writing again. A UUID does so for one hour; TIME\:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--quiet:print only errors'
-            '--yes:do not ask on a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -974,7 +971,6 @@ _kvctl() {
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'
-            '--yes:do not ask on a terminal'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'

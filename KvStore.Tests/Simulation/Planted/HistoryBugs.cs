@@ -32,7 +32,7 @@ internal static class HistoryBugs
             "restore-without-conditions", "a restore overwrites only what it has compared", "KvStore.Daemon/Ctl/Backup/Restoring/PrefixRestore.cs",
             "plan.ConditionOf(put.Key.Span)",
             "plan.ConditionOf(put.Key.Span) is { } planned ? planned with { Kind = ConditionKind.None } : null")
-            with { Story = nameof(UndoCommandTests.A_restore_writes_only_what_was_confirmed) },
+            with { Story = nameof(UndoCommandTests.A_restore_writes_only_what_it_has_shown) },
         Undo(
             "rollback-prunes-expired", "a key whose old record has expired stays", "KvStore.Daemon/Undo/UndoStep.cs",
             "!old.IsLiveAt(nowMs)", "!old.Found"),

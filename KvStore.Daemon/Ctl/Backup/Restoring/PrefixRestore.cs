@@ -39,9 +39,8 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     private IEnumerable<WriteOperation> Saved => snapshot.Records(prefix).Where(put => !IsOneKey || put.Key.Length == prefix.Length);
 
     /// <param name="shown">For a dry run, how much it lists. Null writes the changes.</param>
-    /// <param name="asks">See <see cref="PlanRun.Asks"/>.</param>
     /// <returns>The exit status.</returns>
-    public async Task<int> RunAsync(PlanDetail? shown, bool asks)
+    public async Task<int> RunAsync(PlanDetail? shown)
     {
         var plan = new KeyPlan(shown ?? PlanDetail.Keys);
         await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
@@ -53,7 +52,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         var history = await HistoryCost.AskAsync(client, prefix, manual);
         var isSmall = _loadedBytes <= UndoOffer.MaxLoadBytes;
         Undo = new UndoOffer(manual, client.KnownTopology!, prefix, history.Reply, isSmall ? [.. plan.Keys] : null);
-        var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null, Asks = asks };
+        var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null };
         await run.ConfirmAsync(Undo, isListed: false);
         if (!run.IsPlan) await WriteAsync(plan, deletions, history.For(Undo), Undo);
         var written = run.IsPlan ? 0 : plan.Counts.Written;

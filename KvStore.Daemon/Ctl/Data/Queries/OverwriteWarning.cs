@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
@@ -11,12 +10,13 @@ internal static class OverwriteWarning
 {
     private const int AtOnce = 64;
 
-    /// <summary>A fast write needs no primary, so it must not wait long for one.</summary>
-    private static TimeSpan TimeoutOf(CtlContext context) => context.Settings.Timeout / 4;
+    /// <summary>A fast write needs no primary, so it must not wait for one, however long its timeout is.</summary>
+    private static TimeSpan TimeoutOf(WriteMode mode, CtlContext context) =>
+        mode == WriteMode.Fast ? TimeSpan.FromMilliseconds(100) : context.Settings.Timeout / 4;
 
     /// <summary>It takes a read for each key, so it happens only on a terminal.</summary>
-    /// <param name="asks">False after --yes.</param>
-    public static async Task ConfirmAsync(KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, bool asks, CtlContext context)
+    public static async Task SayAsync(
+        KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, WriteMode mode, CtlContext context)
     {
         if (!context.Streams.ErrorIsTerminal) return;
         var isManual = context.Settings.WriteOrigin.IsManual;
@@ -25,13 +25,11 @@ internal static class OverwriteWarning
             foreach (var some in keys.Chunk(AtOnce))
             {
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
-                limit.CancelAfter(TimeoutOf(context));
+                limit.CancelAfter(TimeoutOf(mode, context));
                 var reader = await client.HistoryReaderAsync(limit.Token, isManual);
                 var losses = await Task.WhenAll(some.Select(key => LossOfAsync(client, reader, key, limit.Token)));
                 if (losses.OfType<string>().FirstOrDefault() is not { } loss) continue;
-
-                // A program that saves its state must not wait for an answer.
-                await Confirmation.WarnAsync(context, loss, asks && isManual);
+                context.Warn(loss);
                 return;
             }
         }
@@ -42,12 +40,13 @@ internal static class OverwriteWarning
     }
 
     /// <summary>False if a prefix is known to be empty, so that a load replaces nothing.</summary>
-    public static async Task<bool> MayHaveKeysAsync(KvClient client, byte[] prefix, CtlContext context)
+    public static async Task<bool> MayHaveKeysAsync(KvClient client, byte[] prefix, WriteMode mode, CtlContext context)
     {
         try
         {
             var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, KeysOnly = true, LimitRecords = 1 };
-            return await client.ScanPageAsync(request, TimeoutOf(context), context.Interrupted) is not { Records.Count: 0, More: false };
+            var page = await client.ScanPageAsync(request, TimeoutOf(mode, context), context.Interrupted);
+            return page is not { Records.Count: 0, More: false };
         }
         catch (KvException) when (!context.Interrupted.IsCancellationRequested)
         {

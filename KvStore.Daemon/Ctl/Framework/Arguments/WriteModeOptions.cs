@@ -37,7 +37,8 @@ internal sealed class WriteModeOptions
 
     public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
-    public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal");
+    /// <summary>It has no effect. Scripts for release 0.5 give it.</summary>
+    public Option<bool> Yes { get; } = new("--yes") { Hidden = true };
 
     public Option<bool> Quiet { get; } = new("--quiet", "-q") { Description = "print only errors" };
 

@@ -2,12 +2,15 @@ using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Framework.Input;
 
-/// <summary>The question before a change that may not be what the user meant.</summary>
+/// <summary>
+/// The question before a change that may not be what the user meant. Scripts have terminals, too. So a command line
+/// that a release ran without a question only warns, unless its result would be wrong. The manual lists all questions.
+/// </summary>
 internal static class Confirmation
 {
     public static bool CanAsk(CtlContext context) => context.Streams is { InIsTerminal: true, ErrorIsTerminal: true };
 
-    /// <summary>Asks only on a terminal, so that scripts go on.</summary>
+    /// <summary>Asks only on a terminal.</summary>
     /// <exception cref="UsageException">The answer is not yes.</exception>
     public static async Task AskAsync(CtlContext context, string question)
     {
@@ -22,7 +25,7 @@ internal static class Confirmation
     /// <param name="asks">False after --yes, and in a dry run.</param>
     public static Task WarnAsync(CtlContext context, string? doubt, bool asks)
     {
-        if (doubt is not null) context.Say($"kvctl: {doubt}");
+        context.Warn(doubt);
         return doubt is not null && asks ? AskAsync(context, "Continue?") : Task.CompletedTask;
     }
 

@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Daemon.Config;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 
@@ -17,9 +16,6 @@ internal sealed record CtlStreams
     public required TextWriter Error { get; init; }
 
     public required Func<Stream> OpenInput { get; init; }
-
-    /// <summary>Opens the controlling terminal for reading. Returns null if there is none.</summary>
-    public Func<Stream?> OpenTerminal { get; init; } = () => null;
 
     public required Func<string, string?> Environment { get; init; }
 
@@ -56,7 +52,6 @@ internal sealed record CtlStreams
         OpenInput = () => StandardDescriptors.WasClosed(0)
             ? throw new UsageException("standard input is closed, and this command reads it: give it a file or a pipe")
             : Console.OpenStandardInput(),
-        OpenTerminal = TerminalOrNull,
         Environment = System.Environment.GetEnvironmentVariable,
         // A terminal whose size was never set reports 0.
         ScreenSize = () => Console.WindowWidth > 0 && Console.WindowHeight > 0 ? (Console.WindowWidth, Console.WindowHeight) : (HumanText.Columns, 24),
@@ -65,16 +60,4 @@ internal sealed record CtlStreams
         OutIsTerminal = !Console.IsOutputRedirected,
         ErrorIsTerminal = !Console.IsErrorRedirected,
     };
-
-    private static FileStream? TerminalOrNull()
-    {
-        try
-        {
-            return InputFile.OpenRead("/dev/tty");
-        }
-        catch (Exception missing) when (missing is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
-    }
 }

@@ -67,6 +67,9 @@ internal sealed class BulkWriter(
     /// </summary>
     public bool IsSorted { get; init; }
 
+    /// <summary>Keys that count as kept without a write, because a read has found them.</summary>
+    public IReadOnlySet<ReadOnlyMemory<byte>>? Existing { get; init; }
+
     /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
     public Action<byte[]>? OnConflict { get; init; }
 
@@ -88,6 +91,12 @@ internal sealed class BulkWriter(
     /// <exception cref="KvException">Some earlier record cannot be written.</exception>
     public ValueTask AddAsync(in WriteOperation put, long position)
     {
+        if (Existing?.Contains(put.Key) == true)
+        {
+            Interlocked.Increment(ref _kept);
+            return default;
+        }
+
         var partition = KeyPartition.Of(put.Key.Span, partitions);
         if (IsSorted && partition > _highestPartition) return new ValueTask(BeginPartitionAsync(partition, put, position));
         var cost = keepsExisting || put.Condition.Kind == ConditionKind.IfAbsent ? 0 : History.Of(put.Key.Span);

@@ -20,8 +20,8 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>Whether it only shows the plan.</summary>
     public required bool IsPlan { get; init; }
 
-    /// <summary>Whether it asks on a terminal before it deletes keys, and after a warning.</summary>
-    public required bool Asks { get; init; }
+    /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
+    public bool Asks { get; init; }
 
     /// <summary>
     /// Set for an undo or a rollback. Unless that is atomic, it goes on past a key that changes, because the history
@@ -74,7 +74,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
             new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
     }
 
-    /// <summary>Names the skipped keys, and warns. It then asks if the plan deletes keys, or may not be what the user meant.</summary>
+    /// <summary>Names the skipped keys, and warns. It asks about deletions, and about a doubtful cluster.</summary>
     /// <param name="isListed">Whether the user sees the list of changes already.</param>
     /// <exception cref="UsageException">The answer is not yes.</exception>
     public async Task ConfirmAsync(UndoOffer undo, bool isListed)
@@ -84,15 +84,17 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var loss = undo.WarningFor(
             replaced + deleted, plan.Removed.Sum(old => (long)old.KeyBytes + old.ValueBytes),
             plan.Removed.Select(old => old.ValueBytes).DefaultIfEmpty().Max());
-        var warnings = (Undone?.Doubts(context.Settings.Credentials?.TokenName ?? "") ?? []).Append(loss).OfType<string>().ToList();
-        foreach (var warning in warnings) context.Say($"kvctl: {warning}");
+        foreach (var doubt in Undone?.Doubts(context.Settings.Credentials?.TokenName ?? "") ?? []) context.Warn(doubt);
+        context.Warn(loss);
         if (IsPlan || !Confirmation.CanAsk(context)) return;
-        if (Asks && (deleted > 0 || warnings.Count > 0))
+        if (deleted > 0 && (Asks || !(isListed || context.Settings.Json)))
         {
-            var named = isListed ? [] : plan.Changes.Where(change => change.Action == (deleted > 0 ? "delete" : "replace")).ToList();
+            var named = isListed ? [] : plan.Changes.Where(change => change.Action == "delete").ToList();
             foreach (var change in named.Take(NamedKeys)) context.Say(change.Line);
             var more = named.Count > NamedKeys ? "; --plan lists all" : "";
-            await Confirmation.AskAsync(context, $"Keys to add: {added}, to replace: {replaced}. Keys to delete: {deleted}{more}. Continue?");
+            var counts = $"Keys to add: {added}, to replace: {replaced}. Keys to delete: {deleted}{more}.";
+            if (Asks) await Confirmation.AskAsync(context, $"{counts} Continue?");
+            else context.Say(counts);
         }
 
         if (plan.Counts.Written > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");

@@ -72,7 +72,7 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
-    public async Task It_names_several_authors_and_the_writes_of_programs_and_asks()
+    public async Task It_names_several_authors_and_the_writes_of_programs()
     {
         await using var scene = UndoScene.Manual();
         scene.Enable("shop/orders/");
@@ -81,21 +81,20 @@ internal sealed class ManualRollbackTests
         await scene.RunAsync("put", "shop/a", "bad");
         scene.Gateway.Author = new Author(AuthorKind.Token, "second", "host");
         await scene.RunAsync("put", "shop/b", "fix");
-        scene.Gateway.Answer = "no";
 
-        var run = await scene.Gateway.RunAsync(isTerminal: true, words);
+        var run = await scene.Gateway.RunAsync(isTerminal: true, [.. words, "--plan"]);
         run.Error.ShouldContain("2 authors: operator (admin) from kvctl and second from host");
         run.Out.ShouldMatch("shop/b .*\n  by second from host\n");
-        (run.Code, scene.ValueOf("shop/b")).ShouldBe((2, "fix"));
+        (run.Code, scene.ValueOf("shop/b")).ShouldBe((0, "fix"));
         scene.Gateway.Author = new Author(AuthorKind.RemoteOperator, "admin", "kvctl");
-        run = await scene.Gateway.RunAsync(isTerminal: true, "rollback", "shop/b");
+        run = await scene.Gateway.RunAsync(isTerminal: true, "rollback", "shop/b", "--plan");
         run.Error.ShouldContain("this undoes changes of second from host");
-        (run.Code, scene.ValueOf("shop/b")).ShouldBe((2, "fix"));
+        (run.Code, scene.ValueOf("shop/b")).ShouldBe((0, "fix"));
         words[^1] = scene.Mark();
         scene.Put("shop/orders/1", "paid");
         run = await scene.Gateway.RunAsync(isTerminal: true, words);
         run.Error.ShouldMatch("(?s)recorded outside 'shop/orders/'.*what programs have written there. Keys: 1");
-        (run.Code, scene.ValueOf("shop/orders/1")).ShouldBe((2, "paid"));
+        (run.Code, scene.ValueOf("shop/orders/1")).ShouldBe((0, "old"));
     }
 
     [Test]

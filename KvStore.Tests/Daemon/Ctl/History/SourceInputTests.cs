@@ -146,7 +146,7 @@ internal sealed class SourceInputTests
     }
 
     [TestCase("sync DIR shop//", "has an empty part")]
-    [TestCase("delete --prefix {shop}", "also covers longer names")]
+    [TestCase("copy shop/ {}/", "has an empty part")]
     public async Task A_doubtful_prefix_needs_a_yes_on_a_terminal(string line, string warning)
     {
         Sh("echo 1 > k");

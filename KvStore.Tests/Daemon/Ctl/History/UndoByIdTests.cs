@@ -102,18 +102,33 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
+    public async Task An_import_of_absent_keys_counts_and_writes_only_those([Values] bool isDeletedMeanwhile)
+    {
+        await using var scene = UndoScene.Manual();
+        scene.Put("shop/a", "old");
+        if (isDeletedMeanwhile) scene.Gateway.Meanwhile = () => scene.Write(WriteOperation.Delete("shop/a"));
+        var kept = isDeletedMeanwhile ? "-" : "old";
+        var file = scene.FileWith("a=1\nb=1\nc=1");
+        var run = await scene.RunAsync("import", file, "--format", "env", "--prefix", "shop/", "--if-absent");
+        run.Out.ShouldNotContain("--skip-incomplete");
+        Values(scene).ShouldBe($"{kept} 1 1");
+        ((await scene.RunAsync(UndoScene.UndoOf(run.Out))).Code, Values(scene)).ShouldBe((0, $"{kept} - -"));
+    }
+
+    [Test]
     public async Task A_command_that_writes_as_a_program_warns_on_a_terminal()
     {
         await using var scene = UndoScene.Manual();
         scene.Put("shop/a", "old");
         (scene.Gateway.Variables["KVCTL_MANUAL"], scene.Gateway.Answer) = ("false", "no");
-        foreach (var (command, code) in ((string, int)[])[("put shop/a 1", 0), ("delete --prefix shop/", 2)])
+        foreach (var (command, left) in ((string, string)[])[("put shop/a 1", "1"), ("delete --prefix shop/", "-")])
         {
             var run = await scene.Gateway.RunAsync(isTerminal: true, command.Split(' '));
             run.Error.ShouldMatch("has no undo.*KVCTL_MANUAL=true");
-            (run.Code, Values(scene)).ShouldBe((code, "1 - -"));
+            (run.Code, Values(scene)).ShouldBe((0, $"{left} - -"));
         }
 
+        scene.Put("shop/a", "old");
         (await scene.RunAsync("delete", "--prefix", "shop/")).Error.ShouldBeEmpty();
     }
 
@@ -128,42 +143,37 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
-    public async Task A_large_load_says_first_that_it_has_no_undo_and_asks([Values("pipe", "restore")] string source)
+    public async Task A_large_load_says_first_that_it_has_no_undo([Values("pipe", "restore")] string source)
     {
         await using var scene = UndoScene.Manual();
         var words = Load(scene, source, new string('v', 300_000));
         scene.Gateway.Answer = "no";
-        (await scene.Gateway.RunAsync(isTerminal: true, words)).Code.ShouldBe(0, "it replaces nothing");
-        scene.Put("shop/a", "good");
-
-        var asked = await scene.Gateway.RunAsync(isTerminal: true, words);
-        asked.Error.ShouldMatch(@"(?s)has no undo, because it loads more than 256 KiB.*\[y/N]");
-        (asked.Code, Values(scene)).ShouldBe((2, "good - -"));
+        (await scene.Gateway.RunAsync(isTerminal: true, words)).Error.ShouldNotContain("has no undo");
         foreach (var isTerminal in (bool[])[true, false])
         {
             scene.Put("shop/a", "good");
-            var run = await scene.Gateway.RunAsync(isTerminal, isTerminal ? [.. words, "--yes"] : words);
-            run.Error.ShouldContain("has no undo");
+            var run = await scene.Gateway.RunAsync(isTerminal, words);
+            run.Error.ShouldContain("has no undo, because it loads more than 256 KiB");
             run.Out.ShouldNotContain("To undo");
             (run.Code, scene.ValueOf("shop/a")!.Length).ShouldBe((0, 300_000));
         }
     }
 
     [Test]
-    public async Task A_command_asks_before_it_removes_a_value_that_no_history_keeps([Values] bool hasPolicy)
+    public async Task A_command_warns_before_it_removes_a_value_that_no_history_keeps([Values] bool hasPolicy)
     {
         await using var scene = hasPolicy ? UndoScene.Manual() : new UndoScene(prefix: "");
         var value = hasPolicy ? new string('v', RecordedChange.MaxValueBytes + 1) : "small";
-        scene.Put("shop/a", value);
         scene.Gateway.Answer = "no";
         var file = scene.FileWith("a=1");
         string[] commands =
             [$"sync {file} shop/", "delete --prefix shop/", $"import {file} --format env --prefix shop/", "put shop/a 1", "delete shop/a"];
         foreach (var command in commands)
         {
+            scene.Put("shop/a", value);
             var run = await scene.Gateway.RunAsync(isTerminal: true, command.Split(' '));
             run.Error.ShouldContain(hasPolicy ? "keeps no value above 256 KiB" : "no history is kept for 'shop/a'", customMessage: command);
-            (run.Code, scene.ValueOf("shop/a") == value).ShouldBe((2, true), command);
+            (run.Code, scene.ValueOf("shop/a") == value).ShouldBe((0, false), command);
         }
 
         (await scene.Gateway.RunAsync(isTerminal: true, "put", "shop/new", "1")).Error.ShouldBeEmpty();

@@ -43,7 +43,7 @@ internal sealed class UndoCommandTests
     }
 
     [Test]
-    public async Task A_restore_writes_only_what_was_confirmed()
+    public async Task A_restore_writes_only_what_it_has_shown()
     {
         await using var scene = new UndoScene();
         foreach (var key in (string[])["shop/a", "shop/b", "shop/junk"]) scene.Put(key, "wrong");
@@ -52,7 +52,7 @@ internal sealed class UndoCommandTests
         scene.Gateway.Meanwhile = () => Array.ForEach(["shop/b", "shop/order"], key => scene.Put(key, "paid"));
 
         var run = await scene.Gateway.RunAsync(isTerminal: true, "snapshot", "restore", path, "--prefix", "shop/", "--overwrite");
-        run.Error.ShouldMatch("(?s)delete  shop/junk.*Keys to delete: 1. Continue.*skipped: 'shop/b' has changed");
+        run.Error.ShouldMatch("(?s)delete  shop/junk.*Keys to delete: 1.\n.*skipped: 'shop/b' has changed");
         run.Out.ShouldStartWith("Records added: 0, replaced: 1, deleted: 1, kept: 1.");
         run.Code.ShouldBe(10);
         ((string[])["shop/a", "shop/b", "shop/junk", "shop/order"]).Select(scene.ValueOf).ShouldBe(["saved", "paid", null, "paid"]);
