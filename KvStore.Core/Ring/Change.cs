@@ -12,6 +12,9 @@ namespace KvStore.Core.Ring;
 /// </summary>
 public static class Change
 {
+    /// <summary>The code by which a waiting node recognizes that its join was cancelled.</summary>
+    internal const KvError JoinCancelled = KvError.ConditionFailed;
+
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
     public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView view) => request switch
     {
@@ -66,6 +69,9 @@ public static class Change
             ? topology
             : Next(topology, members, topology.Wanted, operations, view);
     }
+
+    internal static string CancellationOf(string name) => $"the join of {name} was cancelled. "
+        + "To begin a new one, type 'sudo kvctl cluster invite' on a member, and 'sudo kvctl cluster join' here";
 
     private static ChangeResult Join(Topology topology, NewMember node, ClusterView view)
     {
@@ -272,6 +278,8 @@ public static class Change
 
     private static ClusterMember MemberOf(NewMember node, Topology topology, ClusterMember? replaced)
     {
+        if (topology.CancelledJoins.Contains(node.Incarnation))
+            throw new ChangeRefusedException(CancellationOf(node.Name), JoinCancelled);
         if (topology.Members.Length == Topology.MaxMembers && (replaced is null || !GoesAtOnce(replaced, node.Address)))
             throw new ChangeRefusedException($"the cluster has {Topology.MaxMembers} members, which is the limit");
         foreach (var member in topology.Members)

@@ -91,6 +91,12 @@ public sealed class Topology
     /// <summary>The removed nodes that may still have the only copy of some fast writes.</summary>
     public ImmutableArray<FormerMember> Former { get; init; } = [];
 
+    /// <summary>
+    /// The incarnations of the last members that were removed before their join had ended. Such a node may never have
+    /// got its cluster file, and then still repeats its application.
+    /// </summary>
+    internal ImmutableArray<ulong> CancelledJoins { get; init; } = [];
+
     /// <summary>The cluster's secrets since it has changed its key, the newest last. While it does so, two of them count. Empty: it never has.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Secrets { get; init; } = [];
 
@@ -182,6 +188,7 @@ public sealed class Topology
             Operations = operations ?? Operations,
             IsPaused = isPaused ?? IsPaused,
             Former = former ?? Former,
+            CancelledJoins = CancelledJoinsWith(members),
             Tokens = tokens ?? Tokens,
             Secrets = secrets ?? Secrets,
             IsOldKeyForClients = isOldKeyForClients ?? IsOldKeyForClients,
@@ -194,6 +201,14 @@ public sealed class Topology
         };
         next.CheckSuccession(this);
         return next;
+    }
+
+    private ImmutableArray<ulong> CancelledJoinsWith(IReadOnlyList<ClusterMember> next)
+    {
+        if (Level.Number < FeatureLevel.CancelledJoins) return [];
+        var cancelled = MembersNotIn(next).Where(member => Operations.Any(operation =>
+            operation.Brings == member.Id.Value && operation.Result != OperationResult.Done));
+        return [.. CancelledJoins.Concat(cancelled.Select(member => member.Incarnation)).TakeLast(MaxEndedOperations)];
     }
 
     /// <summary>Notes that a restore begins or ends. Returns this topology if it says so already, or if its level cannot.</summary>

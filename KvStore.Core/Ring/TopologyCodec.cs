@@ -23,6 +23,7 @@ namespace KvStore.Core.Ring;
 /// 17 list of <see cref="ClockJump"/>; only if there are any
 /// 18 list of strings: the preferred zones, bytes16 team of each partition; only if there are any
 /// 19 list of members, each: u16 node id, u8 team, u8 1 = absent, u64 since ms, u8 flaps; only those that have a team, or were ever absent
+/// 20 list of cancelled joins, each: u64 incarnation; only if there are any
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -44,6 +45,7 @@ internal static class TopologyCodec
     private const byte JumpsTag = 17;
     private const byte LayoutTag = 18;
     private const byte RolesTag = 19;
+    private const byte CancelledJoinsTag = 20;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -96,6 +98,12 @@ internal static class TopologyCodec
         if (topology.Layout != Layout.None) AddField(document, LayoutTag, (ref WireWriter field) => AddLayout(ref field, topology.Layout));
         if (topology.Members.Where(member => member.Team != 0 || member.Absence != default).ToList() is { Count: > 0 } roles)
             AddField(document, RolesTag, (ref WireWriter field) => field.List(roles, AddRole));
+        if (!topology.CancelledJoins.IsEmpty)
+        {
+            AddField(document, CancelledJoinsTag, (ref WireWriter field) =>
+                field.List(topology.CancelledJoins, static (ref element, incarnation) => element.UInt64(incarnation)));
+        }
+
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -144,6 +152,8 @@ internal static class TopologyCodec
             members[at] = members[at] with { Team = team, Absence = absence };
         }
 
+        var cancelledJoins = fields.Read(CancelledJoinsTag, static (ref WireReader field) =>
+            field.ReadList(static (ref element) => element.ReadUInt64(), Topology.MaxEndedOperations));
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -151,6 +161,7 @@ internal static class TopologyCodec
             Operations = [.. operations ?? []],
             IsPaused = isPaused,
             Former = [.. former ?? []],
+            CancelledJoins = [.. cancelledJoins ?? []],
             Secrets = [.. secrets ?? []],
             IsOldKeyForClients = isOldKeyForClients,
             Tokens = tokens is null ? null : [.. tokens],

@@ -57,6 +57,12 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings <see cref="AccessToken.IssuedMs"/>.</summary>
     internal const byte TokenLifetimes = 5;
 
+    /// <summary>The level whose nodes keep leadership across a cut link, although their disk is slower.</summary>
+    internal const byte SlowerLeaders = 6;
+
+    /// <summary>The level that brings the list of cancelled joins in the topology.</summary>
+    internal const byte CancelledJoins = 6;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

@@ -14,6 +14,21 @@ internal sealed class StaticBootstrapTests
     private const long Second = 1_000_000_000;
 
     [Test]
+    public void A_cancelled_join_is_repeated_only_by_a_command([Values] bool restarts)
+    {
+        using var cluster = Configured(3);
+        foreach (var host in cluster.Hosts) cluster.Start(host);
+        AwaitAll(cluster, withinSeconds: 5);
+        var added = cluster.Led(2 * Second).AddHost("sim4", cluster.Hosts[0].Cluster!);
+        cluster.Start(added);
+
+        CancelledJoinTests.ShouldStayCancelled(cluster, added, restarts);
+
+        cluster.BodyOf(added.Join(CancelledJoinTests.Invite(cluster, replaced: "")));
+        AwaitAll(cluster, withinSeconds: 20);
+    }
+
+    [Test]
     public void Hosts_that_start_minutes_apart_form_one_secured_cluster([Values("123", "132", "213", "231", "312", "321")] string order)
     {
         using var cluster = Configured(3);

@@ -214,7 +214,7 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         var client = _client;
         try
         {
-            if (_client is null && _static is not { HasIncarnation: true }) lifecycle.DrawIncarnation();
+            if (_client?.IsCancelled ?? _static is not { HasIncarnation: true }) lifecycle.DrawIncarnation();
             var next = ClientFor(pending);
             await next.AskAsync(CancellationToken.None);
             pending.Write(platform.Files, config.DataDirectory);

@@ -139,6 +139,10 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
         var hello = MemberClient.HelloOf(lifecycle.Identity);
         var reason = await client.BlockedReasonAsync(topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);
         if (reason.Length > 0) return answer with { BlockedReason = reason };
+
+        // The replacement policy would refuse it, too, but the node would not learn that it needs a new incarnation.
+        if (application.Members.Count > 0 && topology.CancelledJoins.Contains(application.Incarnation))
+            throw new KvException(Change.JoinCancelled, Change.CancellationOf(application.Name));
         var predecessor = application.Members.Count == 0 ? null : await ReplacementPolicy.PredecessorOfAsync(application, topology, async address =>
             await client.BlockedReasonAsync(name, hello, applicant with { Address = address }, needed: null, CancellationToken.None) == "");
         if (members.Exists(member => !application.Reached.Contains(member.Incarnation))) return answer;
@@ -157,7 +161,7 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
             : throw Invalid("the member that this invitation is to replace has left the cluster");
         var added = await AwaitedChange.MakeAsync(node.Coordinator, change, platform.Clock);
 
-        // If the join was cancelled and this change was a retry, the node has a new id. It must not get the removed one.
+        // Below level 6, the retry of a cancelled join gives the node a new id. It must not get the removed one.
         if (added.Operation is { Brings: not 0 and var id })
             await platform.WaitUntilAsync(() => !HasEarlierId(application.Incarnation, id), AwaitedChange.ArrivesWithin);
         return answer;

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Ring;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
@@ -32,6 +33,7 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
     private readonly HashSet<ulong> _reached = [];
     private string _blockedReason = "";
     private string _logged = "";
+    private volatile string? _cancellation;
 
     public PendingCluster Pending { get; private set; } = pending;
 
@@ -46,6 +48,9 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
 
     /// <summary>Why this node will never be admitted. Null as long as it may be.</summary>
     public KvException? Refusal { get; private set; }
+
+    /// <summary>Whether an operator has cancelled the join. The cluster never admits this incarnation again.</summary>
+    public bool IsCancelled => _cancellation is not null;
 
     private Hello Hello => new() { Name = BuildInfo.Version, Incarnation = self.Incarnation };
 
@@ -62,7 +67,7 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
 
         var credentials = Pending.Key is { } key ? new Credentials(key, default) : null;
         KvException? refusal = null;
-        foreach (var host in Pending.Hosts)
+        foreach (var host in Pending.Hosts.TakeWhile(_ => !IsCancelled))
         {
             try
             {
@@ -71,11 +76,12 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
             }
             catch (KvException e)
             {
+                if (e.Code == Change.JoinCancelled) _cancellation = e.Message;
                 refusal ??= e;
             }
         }
 
-        throw refusal!;
+        throw _cancellation is { } message ? new KvException(KvError.InvalidRequest, message) : refusal!;
     }
 
     /// <summary>Applies once, and returns the cluster file if this node is a member now.</summary>

@@ -71,8 +71,8 @@ internal sealed class StaticBootstrap
     /// <summary>Why this node is not a member yet: a clause without the full stop.</summary>
     public string Reason => _reason;
 
-    /// <summary>Whether this node has drawn its incarnation, which a cluster may know by now.</summary>
-    public bool HasIncarnation => _address is not null;
+    /// <summary>Whether this node has drawn its incarnation, and a cluster may have it as a member by now.</summary>
+    public bool HasIncarnation => _address is not null && _client is not { IsCancelled: true };
 
     public ReadOnlyMemory<byte> Secret => _plan.Secret;
 
