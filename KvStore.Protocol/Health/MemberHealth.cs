@@ -168,7 +168,7 @@ public sealed class MemberHealth
         var condition = seen.Aggregate(Status?.Condition ?? NodeCondition.None, (all, view) => all | view.Condition);
         if (isStarting && !HasLostState(seen) && !condition.HasFlag(NodeCondition.DiskFull))
             yield return new Finding(HealthState.Starting, "has just started", "It will be up in a moment. Stop no other node before that.");
-        var mayLead = condition == NodeCondition.None;
+        var shouldLead = condition.ShouldLead();
         if (seen.Any(view => view.IsHeard && view.StoresNothing))
         {
             yield return condition.HasFlag(NodeCondition.DiskFull)
@@ -188,7 +188,7 @@ public sealed class MemberHealth
         foreach (var finding in FindInCondition(condition)) yield return finding;
         foreach (var finding in FindInStatus(isHeard)) yield return finding;
         if (Member is { IsAbsent: true, State: not MemberState.Leaving }) yield return _standing.Returning;
-        if (_standing.Awaited > 0 && mayLead)
+        if (_standing.Awaited > 0 && shouldLead)
             yield return Await(_standing.Awaited, seen.Max(view => (uint?)view.SlownessMs) ?? 0);
     }
 

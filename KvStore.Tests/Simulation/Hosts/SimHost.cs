@@ -18,6 +18,9 @@ internal sealed class SimHost(SimWorld world, string name, string address, SimDi
     /// <summary>The setting node.zone of its next process.</summary>
     public string Zone { get; set; } = "";
 
+    /// <summary>How long each sync of the WAL takes without a fault, in every process of this host.</summary>
+    public long SyncDelayNs { get; set; }
+
     public SimClock Clock { get; } = new(world);
 
     /// <summary>The ids of the members that topologies have placed at this address, oldest first.</summary>

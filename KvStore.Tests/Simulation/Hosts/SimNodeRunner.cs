@@ -32,6 +32,7 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
         cluster.Note(_topology = file.Topology);
         cluster.Starts.Add((self.Value, cluster.World.NowNs));
         var scheduler = Host.Scheduler = new NodeScheduler(cluster.World) { PowerCut = process.OnPowerCut };
+        scheduler.SyncDelayNs = Host.SyncDelayNs;
         scheduler.Fatal = cause =>
         {
             process.Fatal(cause);

@@ -13,8 +13,8 @@ internal sealed record PlantedBug(string Name, string Breaks, params PlantedEdit
     /// </summary>
     public string? Story { get; init; }
 
-    /// <summary>Whether only seeds with etcd clients can find it.</summary>
-    public bool NeedsEtcd { get; init; }
+    /// <summary>Where the range of seeds begins that can find it, such as those with etcd clients.</summary>
+    public ulong SeedRange { get; init; }
 
     /// <summary>The name as an identifier of C#.</summary>
     public string Identifier => string.Concat(Name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));

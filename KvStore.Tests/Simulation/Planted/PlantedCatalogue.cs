@@ -8,7 +8,7 @@ internal static class PlantedCatalogue
         .. RaftBugs.All, .. MoveBugs.All, .. SiteBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All,
         .. StorageBugs.All, .. EarlyApplyBugs.All, .. MembershipBugs.All,
         .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All,
-        .. EtcdBugs.All.Select(bug => bug with { NeedsEtcd = true }),
+        .. EtcdBugs.All.Select(bug => bug with { SeedRange = Runs.Scenario.EtcdSeeds }),
     ];
 
     /// <exception cref="ArgumentException">There is no bug of this name.</exception>

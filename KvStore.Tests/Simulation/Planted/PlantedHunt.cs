@@ -50,9 +50,10 @@ internal static partial class PlantedHunt
         var oneByOne = Partitioner.Create(Controls(bugs).Concat(bugs), EnumerablePartitionerOptions.NoBuffering);
         Parallel.ForEach(oneByOne, new ParallelOptions { MaxDegreeOfParallelism = threads }, bug =>
         {
+            var start = bug.SeedRange == 0 ? first : bug.SeedRange + (first % Scenario.EtcdSeeds);
             var result = bug.Story is { } story
                 ? Tell(build, bug.Name, story)
-                : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, bug.NeedsEtcd ? Scenario.EtcdSeed(first) : first);
+                : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, start);
             lock (catches)
             {
                 catches.Add(result);
@@ -69,8 +70,8 @@ internal static partial class PlantedHunt
     /// <summary>No bug at all: the seeds find nothing, and no story fails for another reason.</summary>
     private static IEnumerable<PlantedBug> Controls(IReadOnlyList<PlantedBug> bugs)
     {
-        yield return new PlantedBug(None, "");
-        if (bugs.Any(bug => bug.NeedsEtcd)) yield return new PlantedBug(None, "") { NeedsEtcd = true };
+        foreach (var range in bugs.Select(bug => bug.SeedRange).Prepend(0UL).Distinct())
+            yield return new PlantedBug(None, "") { SeedRange = range };
         var stories = bugs.Select(bug => bug.Story).OfType<string>().Distinct().ToList();
         if (stories.Count > 0) yield return new PlantedBug(None, "") { Story = string.Join("|FullyQualifiedName~", stories) };
     }

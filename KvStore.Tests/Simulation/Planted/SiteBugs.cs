@@ -29,6 +29,13 @@ internal static class SiteBugs
         {
             Story = "A_distant_preferred_zone_leads_also_after_restarts",
         },
+        new("slower-disk-never-returns", "a rebuilt member with a slower disk gets its share back",
+            new PlantedEdit(
+                "KvStore.Core/Node/Cluster/Rebuilds/RebuildController.cs",
+                "peer.MayHoldReplicasSinceNs", "peer.ShouldLeadSinceNs"))
+        {
+            SeedRange = Runs.SitePlan.FirstSeed,
+        },
         new("absent-holds-no-horizon", "tombstones wait for the fast writes of an absent member",
             new PlantedEdit("KvStore.Core/Node/Gc/GcHorizonHold.cs", "!member.IsVacant", "(!member.IsVacant && !member.Absence.IsAbsent)"))
         {

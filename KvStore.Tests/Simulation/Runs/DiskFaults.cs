@@ -102,7 +102,8 @@ internal sealed class DiskFaults(SimCluster cluster)
         scheduler.LaneDelays.Clear();
         foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowDisk))
             foreach (var lane in Lanes) scheduler.LaneDelays[lane] = scheduler.LaneDelays.GetValueOrDefault(lane) + (slow.Fault.Amount * NsPerMs);
-        scheduler.SyncDelayNs = troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowSync).Sum(slow => slow.Fault.Amount * NsPerMs);
+        scheduler.SyncDelayNs = cluster.HostOf(node).SyncDelayNs
+            + troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowSync).Sum(slow => slow.Fault.Amount * NsPerMs);
         scheduler.IsHeld = lane => troubles.Exists(trouble => trouble.Holds(lane));
     }
 

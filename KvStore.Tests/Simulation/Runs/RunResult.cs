@@ -39,6 +39,9 @@ internal sealed record RunResult(
     /// <summary>The number of merged writes that lost a conflict.</summary>
     public int Conflicts { get; init; }
 
+    /// <summary>Whether the node with the scenario's slower disk has reported that condition.</summary>
+    public bool ReportedSlowerDisk { get; init; }
+
     public CoordinationCounts Coordination { get; init; }
 
     public AgeCounts Age { get; init; }

@@ -12,7 +12,7 @@ namespace KvStore.Tests.Simulation.Runs;
 /// </summary>
 internal sealed record Scenario
 {
-    private const ulong EtcdSeeds = 1_000_000;
+    public const ulong EtcdSeeds = 1_000_000;
 
     public required ulong Seed { get; init; }
 
@@ -51,6 +51,8 @@ internal sealed record Scenario
     public required ImmutableArray<Operation> Operations { get; init; }
 
     public required ImmutableArray<Fault> Faults { get; init; }
+
+    public SlowerDisk? SlowerDisk { get; init; }
 
     /// <summary>How far nodes may be from the time at most. Null if clocks drift, or so many jump that they may outvote the right ones.</summary>
     public long? ClockErrorMs
@@ -103,9 +105,10 @@ internal sealed record Scenario
             Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
         if (scenario.HasEtcd && seed % 3 == 0) scenario = scenario with { Options = scenario.Options with { EtcdHistoryMs = 2_000 } };
-        if (AgePlan.IsFor(seed)) return AgePlan.ApplyTo(scenario, random.Fork());
-        if (SitePlan.IsFor(seed)) return SitePlan.ApplyTo(scenario, random.Fork());
-        return SlowPlan.IsFor(seed) ? SlowPlan.ApplyTo(scenario, random.Fork()) : scenario;
+        if (AgePlan.IsFor(seed)) scenario = AgePlan.ApplyTo(scenario, random.Fork());
+        else if (SitePlan.IsFor(seed)) scenario = SitePlan.ApplyTo(scenario, random.Fork());
+        else if (SlowPlan.IsFor(seed)) scenario = SlowPlan.ApplyTo(scenario, random.Fork());
+        return scenario with { SlowerDisk = SlowerDisk.Draw(scenario) };
     }
 
     private static NodeOptions DrawOptions(Prng random) => SimCluster.SmallOptions with

@@ -48,6 +48,7 @@ internal sealed class SimulationRun : IDisposable
     private readonly bool _hasWrongClock;
     private readonly AgedRun? _aged;
     private FaultTimes _faults = FaultTimes.Unknown;
+    private bool _reportedSlowerDisk;
 
     private SimulationRun(Scenario scenario)
     {
@@ -100,6 +101,7 @@ internal sealed class SimulationRun : IDisposable
             Look();
             _cluster.Bootstrap(_scenario.Nodes, _scenario.Partitions);
             _aged?.Begin();
+            _scenario.SlowerDisk?.Install(_cluster);
             _nemesis.Plan(_scenario.Faults);
             _faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs, _cluster.World);
             foreach (var client in _clients) client.Start();
@@ -302,6 +304,8 @@ internal sealed class SimulationRun : IDisposable
         if (_hasWrongClock) _history.Ties.AddRange(ClockTie.Of(_cluster.Running, _cluster.World.NowNs));
         foreach (var node in _cluster.Running)
         {
+            _reportedSlowerDisk |= node.Self.Value == _scenario.SlowerDisk?.Node
+                && node.ConditionOf(node.Self).HasFlag(NodeCondition.SlowerDisk);
             if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindCorruption(node.Self.Value))
                 Note("damage", $"{node.Self} has found corruption, and no fault caused any");
             if (node.Counters.DifferentReplicas > 0) Note("different", $"{node.Self} has found replicas that differ though no file is corrupt");
@@ -331,6 +335,7 @@ internal sealed class SimulationRun : IDisposable
             DurabilityCheck.CutFastWrites(history).Count(), _nemesis.Counts, _cluster.Timeline)
         {
             Fragments = _cluster.Network.Fragments,
+            ReportedSlowerDisk = _reportedSlowerDisk,
             Merged = _merges.Merged.Count,
             ToldLater = _history.ToldLater,
             Coordination = CoordinationCounts.Of(_coordination),

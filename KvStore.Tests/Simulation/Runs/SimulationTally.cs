@@ -25,6 +25,7 @@ internal sealed class SimulationTally
     private long _detached;
     private long _toldLater;
     private long _conflicts;
+    private int _slowerDisks;
     private ulong _steps;
     private CoordinationCounts _coordination;
 
@@ -59,6 +60,7 @@ internal sealed class SimulationTally
         _detached += result.Detached;
         _toldLater += result.ToldLater;
         _conflicts += result.Conflicts;
+        if (result.ReportedSlowerDisk) _slowerDisks++;
         _steps += result.Steps;
         _coordination = _coordination.Plus(result.Coordination);
         Age = Age.Plus(result.Age);
@@ -80,6 +82,7 @@ internal sealed class SimulationTally
         if (_fastBatches < 10L * Runs) yield return $"only {_fastBatches} fast batches acknowledged";
         if (_getsOfMany < 10L * Runs) yield return $"only {_getsOfMany} gets of several keys answered";
         if (_laterPages < 10L * Runs) yield return $"only {_laterPages} pages after a first one";
+        if (_slowerDisks < Runs / 10) yield return $"only {_slowerDisks} runs that reported a slower disk";
         if (_cut == 0) yield return "no fast write cut";
         if (_detached < Runs) yield return $"only {_detached} writes taken without a primary";
         if (_conflicts == 0 || _merged == _conflicts) yield return $"{_merged} writes merged, {_conflicts} of them in conflict";
@@ -94,7 +97,7 @@ internal sealed class SimulationTally
         var text = new StringBuilder();
         text.AppendLine(CultureInfo.InvariantCulture,
             $"{Runs} runs of {seconds} s in {elapsed.TotalSeconds:F1} s: {Runs * seconds / elapsed.TotalSeconds:F0} times as fast as real time, "
-            + $"{_steps} events");
+            + $"{_steps} events; {_slowerDisks} runs reported a slower disk");
         text.AppendLine(CultureInfo.InvariantCulture,
             $"writes: {_applied} applied, {_notApplied} not applied, {_unknown} unknown, {_toldLater} told by a repeat; "
             + $"{_batches} batches applied, {_fastBatches} of them fast, {_refusedBatches} refused by a condition; "

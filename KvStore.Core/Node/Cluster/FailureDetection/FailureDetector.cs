@@ -24,7 +24,8 @@ internal sealed class FailureDetector(NodeContext context, ReplicaMap replicaMap
         if (alive)
         {
             peer.UpSinceNs = now;
-            peer.HealthySinceNs = now;
+            peer.ShouldLeadSinceNs = now;
+            peer.MayHoldReplicasSinceNs = now;
             peer.ListNs = now;
             peer.LastEchoNs = now;
             foreach (var shard in replicaMap.Shards) shard.Post(ShardEvent.PeerReturned(peer.Id));

@@ -27,7 +27,8 @@ internal sealed class HeartbeatReceiver(
         TakeTime(peer, heartbeat, arrivedNs, now);
         failureDetector.Check(peer, arrivedNs);
         peer.Fitness = heartbeat.Fitness;
-        if (peer.Condition != NodeCondition.None) peer.HealthySinceNs = now;
+        if (!peer.Condition.ShouldLead()) peer.ShouldLeadSinceNs = now;
+        if (!peer.Condition.MayHoldReplicas()) peer.MayHoldReplicasSinceNs = now;
         var knowsMe = heartbeat.ReceiverBoot == boot;
         peer.ConfirmedByPeer = knowsMe ? heartbeat.ConfirmedSequence : 0;
         if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat, arrivedNs);

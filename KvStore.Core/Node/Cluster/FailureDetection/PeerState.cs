@@ -43,8 +43,11 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>Since when it has been alive without a break (ns since boot).</summary>
     public long UpSinceNs { get; set; }
 
-    /// <summary>Since when it has been alive and healthy without a break (ns since boot).</summary>
-    public long HealthySinceNs { get; set; }
+    /// <summary>Since when it has been alive and fit for a failback without a break (ns since boot).</summary>
+    public long ShouldLeadSinceNs { get; set; }
+
+    /// <summary>Since when it has been alive and fit to hold replicas without a break (ns since boot).</summary>
+    public long MayHoldReplicasSinceNs { get; set; }
 
     /// <summary>The time from this node's heartbeats to the peer's answers, without the time that either waited before sending.</summary>
     public WindowedMinimum RoundTrips { get; } = new();

@@ -34,7 +34,7 @@ internal sealed class LeaderBalancer(
     public long DiskTimeoutNs => (localHealth.IsSaturated ? 3 : 1) * TimeoutNs;
 
     /// <summary>The load makes the local syncs slow, and it would do the same to the next leader.</summary>
-    private bool IsOnlySaturated => localHealth.IsSaturated && localHealth.Condition == NodeCondition.None;
+    private bool IsOnlySaturated => localHealth.IsSaturated && localHealth.Condition.ShouldLead();
 
     private long TimeoutNs => context.Options.TimeoutNs;
 
@@ -90,12 +90,11 @@ internal sealed class LeaderBalancer(
             if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
             if (QuorumNeedsSlowDisk(peer, third)) continue;
-            var isFitter = FitnessOf(peer).MustReplace(localHealth.Fitness) && !IsOnlySaturated && !StaysInZone(peer, third);
-            if (isFitter || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
+            if (IsMuchFitter(peer, third) || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
 
             // Leadership fails back only to the most preferred node or into a better zone, because the others are equally good.
-            else if (_failbacksLeft > 0 && (voter == voters[0] || ZoneAdvantageOf(peer) > 0) && MayFailBackTo(peer, now)
-                && !(third is { Alive: true } && !peer.SeesAlive(third.Id)))
+            else if (_failbacksLeft > 0 && (voter == voters[0] || ZoneAdvantageOf(peer) > 0)
+                && MayFailBackTo(peer, third, now))
             {
                 _failbacksLeft--;
                 _failbacks[status.Id.Value] = (peer, now);
@@ -118,8 +117,8 @@ internal sealed class LeaderBalancer(
     /// </summary>
     public void TransferToWorkingDisk(ReplicaStatus status)
     {
-        const NodeCondition unable = NodeCondition.DiskFull | NodeCondition.Leaving;
-        if (!TryTransfer(status, avoiding: unable | NodeCondition.SlowDisk)) TryTransfer(status, avoiding: unable);
+        if (!TryTransfer(status, condition => condition.TakesWrites() && condition.SyncsInTime()))
+            TryTransfer(status, ConditionTable.TakesWrites);
     }
 
     /// <summary>Returns the sync time of the slower of the other voters, or null if they are no majority without this node.</summary>
@@ -135,7 +134,7 @@ internal sealed class LeaderBalancer(
 
         // A disk that has just become slow has not completed a slow sync yet.
         long Expected(LeaderFitness other) =>
-            other.Condition.HasFlag(NodeCondition.SlowDisk) && other.SyncNs <= LocalHealthCheck.SlowSyncNs ? 2 * TimeoutNs : other.SyncNs;
+            !other.Condition.SyncsInTime() && other.SyncNs <= LocalHealthCheck.SlowSyncNs ? 2 * TimeoutNs : other.SyncNs;
     }
 
     /// <summary>Checks whether the preferred node has kept a partition after a failback, and adjusts its backoff.</summary>
@@ -149,12 +148,32 @@ internal sealed class LeaderBalancer(
         failback = default;
     }
 
+    /// <summary>Whether this node reaches the third replica, and the peer does not.</summary>
+    private static bool ReachesLess(PeerState peer, PeerState? third) =>
+        third is { Alive: true } && !peer.SeesAlive(third.Id);
+
+    /// <summary>A peer that reaches less needs the local disk for each quorum, so its own faster disk gains nothing.</summary>
+    private bool IsMuchFitter(PeerState peer, PeerState? third)
+    {
+        var (other, own) = (FitnessOf(peer), localHealth.Fitness);
+        if (!other.MustReplace(own) || IsOnlySaturated || StaysInZone(peer, third)) return false;
+        return !ReachesLess(peer, third) || other.MustReplace(own.WithDiskOf(other));
+    }
+
     /// <summary>
     /// Whether the link from here to the third replica is cut while the peer reaches it. If the peer leads, all three replicas stay up to date. So the node in
     /// the middle takes over from both ends of a cut link, and keeps leadership until the link works again.
     /// </summary>
-    private bool ReachesMore(PeerState peer, PeerState? third, long now) =>
-        third is { Alive: false } && now - third.DownSinceNs > LinkDownNs && peer.SeesAlive(third.Id) && FitnessOf(peer).MayReplace(localHealth.Fitness);
+    private bool ReachesMore(PeerState peer, PeerState? third, long now)
+    {
+        if (third is not { Alive: false } || now - third.DownSinceNs <= LinkDownNs) return false;
+        var (other, own) = (FitnessOf(peer), localHealth.Fitness);
+
+        // A slower node of an earlier release would transfer leadership back at once.
+        var keepsLeadership = peer.Report?.FeatureLevel >= FeatureLevel.SlowerLeaders;
+        return peer.SeesAlive(third.Id)
+            && (other.MayReplace(own) || (keepsLeadership && other.WithDiskOf(own).MayReplace(own)));
+    }
 
     /// <summary>
     /// Whether leadership stays in this zone, although a peer in a worse zone is fitter. It does if the zone has two
@@ -163,7 +182,7 @@ internal sealed class LeaderBalancer(
     /// </summary>
     private bool StaysInZone(PeerState peer, PeerState? third) => ZoneAdvantageOf(peer) < 0
         && third is { Alive: true }
-        && ((localHealth.Condition | third.Condition) & ~(NodeCondition.SlowDisk | NodeCondition.SlowerDisk)) == NodeCondition.None
+        && (localHealth.Condition | third.Condition).LeadsSlowQuorum()
         && ZoneAdvantageOf(third) == 0;
 
     /// <summary>
@@ -171,15 +190,16 @@ internal sealed class LeaderBalancer(
     /// quorum, and its election would stop the partition for several slow syncs.
     /// </summary>
     private bool QuorumNeedsSlowDisk(PeerState peer, PeerState? third) =>
-        localHealth.Condition == NodeCondition.SlowDisk && third is { Alive: false } && !peer.SeesAlive(third.Id);
+        !localHealth.Condition.SyncsInTime() && localHealth.Condition.LeadsSlowQuorum()
+        && third is { Alive: false } && !peer.SeesAlive(third.Id);
 
-    private bool TryTransfer(ReplicaStatus status, NodeCondition avoiding)
+    private bool TryTransfer(ReplicaStatus status, Func<NodeCondition, bool> isFit)
     {
         var isAsked = false;
         foreach (var voter in status.Configuration.Voters)
         {
             if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.Exceptions.Contains(status.Id)
-                || (peer.Condition & avoiding) != 0) continue;
+                || !isFit(peer.Condition)) continue;
             Transfer(status.Id, peer.Id);
             isAsked = true;
         }
@@ -221,9 +241,23 @@ internal sealed class LeaderBalancer(
     private bool IsKept(ReplicaStatus status, NodeId node) =>
         status.Read().Leader is { IsNone: false } leader && RankOf(status.Id, leader) <= RankOf(status.Id, node);
 
-    private bool MayFailBackTo(PeerState peer, long now) =>
-        now - peer.HealthySinceNs >= HealthyBeforeFailbackNs && peer.FailbackBackoff.IsOver(now) && FitnessOf(peer).MayReplace(localHealth.Fitness)
-        && replicaMap.LagOf(peer.Id).Entries <= LeaderTransfer.MaxLag;
+    private bool MayFailBackTo(PeerState peer, PeerState? third, long now)
+    {
+        var own = localHealth.Fitness;
+        var (other, sinceNs) = IsBetterZoneSlower(peer, third)
+            ? (FitnessOf(peer).WithDiskOf(own), peer.MayHoldReplicasSinceNs)
+            : (FitnessOf(peer), peer.ShouldLeadSinceNs);
+        return now - sinceNs >= HealthyBeforeFailbackNs && peer.FailbackBackoff.IsOver(now) && other.MayReplace(own)
+            && !ReachesLess(peer, third) && replicaMap.LagOf(peer.Id).Entries <= LeaderTransfer.MaxLag;
+    }
+
+    /// <summary>
+    /// Whether both other replicas are in one better zone, and the third has a slower disk. That zone would keep
+    /// leadership with any disk of the peer (<see cref="StaysInZone"/>), so it also gets leadership back.
+    /// </summary>
+    private bool IsBetterZoneSlower(PeerState peer, PeerState? third) =>
+        third is { Alive: true } && third.Condition.MayLead() && !third.Condition.ShouldLead()
+        && ZoneAdvantageOf(peer) > 0 && ZoneAdvantageOf(peer) == ZoneAdvantageOf(third);
 
     private void Transfer(PartitionId partition, NodeId to) =>
         replicaMap.ShardOf(partition).Post(ShardEvent.Transfer(partition, to));
@@ -233,14 +267,13 @@ internal sealed class LeaderBalancer(
 
     private long DelayOf(ReplicaStatus status)
     {
-        var isHealthy = localHealth.Condition == NodeCondition.None;
+        var own = (localHealth.Condition.SuccessorRank(), RankOf(status.Id, context.Self));
         var (before, better) = (0, false);
         foreach (var voter in status.Configuration.Voters)
         {
             if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive) continue;
-            var isPeerHealthy = peer.Condition == NodeCondition.None;
-            if (isPeerHealthy == isHealthy ? RankOf(status.Id, peer.Id) < RankOf(status.Id, context.Self) : isPeerHealthy) before++;
-            better |= isPeerHealthy && !isHealthy;
+            if ((peer.Condition.SuccessorRank(), RankOf(status.Id, peer.Id)).CompareTo(own) < 0) before++;
+            better |= peer.Condition.MayLead() && !localHealth.Condition.MayLead();
         }
 
         return (before * CampaignStepNs) + (random.Next(10) * 1_000_000L) + (better ? TimeoutNs : 0);

@@ -34,7 +34,6 @@ internal sealed class LeaderDrain(NodeContext context, ReplicaMap replicaMap, He
     /// <summary>Returns the possible successors, healthy nodes first.</summary>
     private IEnumerable<NodeId> Successors(ReplicaStatus status) => status.Configuration.Voters
         .Select(voter => voter.Node)
-        .Where(node => node != context.Self && heartbeats.IsAlive(node)
-            && (heartbeats.ConditionOf(node) & (NodeCondition.Leaving | NodeCondition.Drained)) == NodeCondition.None)
-        .OrderBy(node => heartbeats.ConditionOf(node) != NodeCondition.None);
+        .Where(node => node != context.Self && heartbeats.IsAlive(node) && heartbeats.ConditionOf(node).TakesHandover())
+        .OrderBy(node => heartbeats.ConditionOf(node).SuccessorRank());
 }

@@ -13,23 +13,24 @@ public readonly record struct LeaderFitness(NodeCondition Condition, long RoundT
 
     private long WriteNs => RoundTripNs + SyncNs;
 
-    /// <summary>A node whose disk is only slower than others still leads better than one with a fault.</summary>
-    private NodeCondition Faults => Condition & ~NodeCondition.SlowerDisk;
-
-    private bool TakesWrites =>
-        (Faults & ~(NodeCondition.SlowDisk | NodeCondition.Starved | NodeCondition.ClockWrong | NodeCondition.Drained)) == NodeCondition.None;
-
     /// <summary>
     /// Whether this node must take over at once: it is healthy, and the leader is unhealthy or needs several times as long for a write. If all nodes are
     /// unhealthy, any node that accepts writes is better than a leader whose disk is full.
     /// </summary>
-    public bool MustReplace(LeaderFitness leader) => Condition == NodeCondition.None
-        ? leader.Faults != NodeCondition.None || leader.WriteNs > (leader.Condition == NodeCondition.None ? 4 * (WriteNs + NoiseNs) : 2 * WriteNs)
-        : Faults == NodeCondition.None ? leader.Faults != NodeCondition.None
-        : TakesWrites && leader.Condition.HasFlag(NodeCondition.DiskFull);
+    public bool MustReplace(LeaderFitness leader)
+    {
+        if (!Condition.MayLead()) return Condition.TakesWrites() && leader.Condition.HasFlag(NodeCondition.DiskFull);
+        if (!leader.Condition.MayLead()) return true;
+        var limitNs = leader.Condition.ShouldLead() ? 4 * (WriteNs + NoiseNs) : 2 * WriteNs;
+        return Condition.ShouldLead() && leader.WriteNs > limitNs;
+    }
 
     /// <summary>Whether this node may take over from a healthy leader.</summary>
-    public bool MayReplace(LeaderFitness leader) => Condition == NodeCondition.None && SlownessBeside(leader) == 0;
+    public bool MayReplace(LeaderFitness leader) => Condition.ShouldLead() && SlownessBeside(leader) == 0;
+
+    /// <summary>For a comparison in which this node's disk does not count, because each quorum waits for it anyway.</summary>
+    internal LeaderFitness WithDiskOf(LeaderFitness other) =>
+        new(Condition & ~NodeCondition.SlowerDisk, RoundTripNs, other.SyncNs);
 
     /// <summary>
     /// Returns how many ms a write would take here if that is too slow to take over from a healthy leader, and otherwise 0. This is stricter than the reverse

@@ -129,7 +129,8 @@ internal sealed class ReplicaMover(
     {
         if (context.NowNs < _nextTransferNs[held.Id.Value]) return;
         _nextTransferNs[held.Id.Value] = context.NowNs + TransferRetryNs;
-        foreach (var node in transfer.To.OrderBy(heartbeats.ConditionOf).ThenBy(context.Topology.ZoneRankOf))
+        var successors = transfer.To.OrderBy(node => heartbeats.ConditionOf(node).SuccessorRank());
+        foreach (var node in successors.ThenBy(context.Topology.ZoneRankOf))
             held.Shard.Post(ShardEvent.Transfer(held.Id, node));
     }
 

@@ -109,8 +109,10 @@ internal sealed class RebuildController(NodeContext context, Heartbeats heartbea
 
     private ulong HealthyMsOf(ClusterMember member)
     {
-        if (heartbeats.ConditionOf(member.Id) is not (NodeCondition.None or NodeCondition.SlowerDisk)) return 0;
-        var ns = member.Id == context.Self ? heartbeats.UpNs : heartbeats.Find(member.Id) is { Alive: true } peer ? context.NowNs - peer.HealthySinceNs : 0;
+        if (!heartbeats.ConditionOf(member.Id).MayHoldReplicas()) return 0;
+        var ns = member.Id == context.Self ? heartbeats.UpNs
+            : heartbeats.Find(member.Id) is { Alive: true } peer ? context.NowNs - peer.MayHoldReplicasSinceNs
+            : 0;
         return (ulong)Math.Max(0, ns / 1_000_000);
     }
 

@@ -1,0 +1,26 @@
+using KvStore.Core.Primitives;
+
+namespace KvStore.Tests.Simulation.Runs;
+
+/// <summary>A host whose disk is steadily slower than the others. That is no fault, so it stays when all is healed.</summary>
+internal sealed record SlowerDisk(int Node, int SyncMs)
+{
+    /// <summary>Returns one for a quarter of the seeds, also among those of <see cref="SlowPlan"/>.</summary>
+    public static SlowerDisk? Draw(Scenario scenario)
+    {
+        if ((scenario.Seed + (scenario.Seed / 8)) % 4 != 0) return null;
+        var random = new Prng(scenario.Seed ^ 0x510E_D15C);
+
+        // The node with the longest fault is the most likely one to be rebuilt.
+        var victim = scenario.Faults.Where(fault => fault.IsOfOneNode && fault.Node <= scenario.Nodes)
+            .OrderByDescending(fault => fault.DurationMs).Select(fault => fault.Node).FirstOrDefault(1);
+        return new SlowerDisk(random.Chance(1, 2) ? victim : 1 + random.Next(scenario.Nodes), random.Next(10, 41));
+    }
+
+    public void Install(SimCluster cluster)
+    {
+        var host = cluster.HostOf(Node);
+        host.Scheduler.SyncDelayNs = host.SyncDelayNs = SyncMs * 1_000_000L;
+        cluster.Timeline.Add($"each sync of n{Node} takes {SyncMs} ms");
+    }
+}
