@@ -41,6 +41,18 @@ internal static class ClusterSurvey
         }
     }
 
+    /// <summary>Asks only the primaries, and only once, so a member that is down causes no delay.</summary>
+    /// <exception cref="KvException">The node that is asked for the topology does not answer.</exception>
+    public static async Task<ClusterHealth> AskPrimariesAsync(KvClient client, CancellationToken interrupted)
+    {
+        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
+        return new ClusterHealth(topology, await Task.WhenAll(topology.Members.Select(AnswerOfAsync)));
+
+        async Task<MemberAnswer> AnswerOfAsync(TopologyMember member) => topology.Leaders.Contains(member.Node)
+            ? (await AskAsync(client, member, s_maxTimeout, interrupted)).Answer
+            : new MemberAnswer(member, Status: null);
+    }
+
     /// <summary>
     /// Waits until unmerged fast writes are merged, because an export would miss them. That takes seconds if their node reaches the others. Prints a warning if
     /// they stay unmerged.

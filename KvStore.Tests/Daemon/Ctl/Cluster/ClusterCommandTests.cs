@@ -91,10 +91,23 @@ public sealed class ClusterCommandTests
     }
 
     [Test]
+    public void The_ring_marks_moving_partitions_and_guesses_nothing()
+    {
+        MarksOf(HealthSamples.Healthy).Distinct().ShouldBe(["false"]);
+        MarksOf(HealthSamples.Moving).Index().Where(mark => mark.Item == "true").Select(mark => mark.Index)
+            .ShouldBe(HealthSamples.Moving.Moves.Keys.Order());
+        MarksOf(HealthSamples.OneSilent).Distinct().Order().ShouldBe(["false", "null"]);
+
+        static IEnumerable<string> MarksOf(KvStore.Protocol.Health.ClusterHealth cluster) =>
+            System.Text.Json.JsonElement.Parse(RingDocument.Json(cluster).Finish().Span).GetProperty("ring").EnumerateArray()
+                .Select(partition => partition.GetProperty("moving").GetRawText());
+    }
+
+    [Test]
     public async Task Ring_and_members_show_the_topology()
     {
         await using var node = new ScriptedNode();
-        (await CtlRun.AtAsync(node, "cluster", "ring")).Out.ShouldBe(RingDocument.Text(Samples.Topology()));
+        (await CtlRun.AtAsync(node, "cluster", "ring")).Out.ShouldContain("primary has not reported: 16");
         (await CtlRun.AtAsync(node, "cluster", "members")).Out.ShouldBe(MembersDocument.Text(Samples.Topology()));
         (await CtlRun.AtAsync(node, "cluster", "ring", "--json")).Document.GetProperty("ring").GetArrayLength().ShouldBe(16);
         (await CtlRun.AtAsync(node, "cluster", "members", "--json")).Document.GetProperty("nodes").GetArrayLength().ShouldBe(3);
