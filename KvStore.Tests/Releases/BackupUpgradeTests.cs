@@ -7,6 +7,7 @@ namespace KvStore.Tests.Releases;
 /// <summary>Snapshots, increments and their tables beside the real builds of the releases.</summary>
 [TestFixture]
 [Slow]
+[OldRelease]
 [Parallelizable]
 internal sealed class BackupUpgradeTests
 {

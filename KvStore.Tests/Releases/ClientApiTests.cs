@@ -27,6 +27,10 @@ public sealed class ClientApiTests
     [TestCase("131f7b03", "api-hosting.txt", 9)]
     [TestCase("131f7b03", "api-core.txt", 3_800)]
     [TestCase("131f7b03", "api-daemon.txt", 300)]
+    [TestCase("6ff31de7", "api.txt", 2_850)]
+    [TestCase("6ff31de7", "api-hosting.txt", 9)]
+    [TestCase("6ff31de7", "api-core.txt", 3_800)]
+    [TestCase("6ff31de7", "api-daemon.txt", 300)]
     public void Every_member_of_a_release_is_still_there(string release, string file, int atLeast)
     {
         var listed = File.ReadLines(Release.FileOf(release, file)).Where(line => line is [not '#', ..]).ToList();

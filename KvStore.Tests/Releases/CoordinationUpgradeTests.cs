@@ -12,6 +12,7 @@ namespace KvStore.Tests.Releases;
 [TestFixture]
 [NonParallelizable]
 [Slow]
+[OldRelease]
 internal sealed class CoordinationUpgradeTests
 {
     private const int Partitions = 16;

@@ -7,6 +7,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>The kvctl of commit f1293fbd, built from the history, against today's nodes.</summary>
 [Slow]
+[OldRelease]
 [Parallelizable]
 internal sealed class FormerKvctlTests
 {

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using KvStore.Tests.Tidy;
+using NUnit.Framework;
 
 namespace KvStore.Tests.Releases;
 
@@ -12,6 +13,9 @@ internal sealed class Release : IDisposable
 {
     /// <summary>The only release with data format 0.</summary>
     public const string First = "f1293fbd";
+
+    /// <summary>The only release that CI compiles.</summary>
+    public const string Newest = "6ff31de7";
 
     private static readonly string Folder = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases");
 
@@ -37,6 +41,13 @@ internal sealed class Release : IDisposable
 
     /// <summary>The releases that have sites.tar.gz, manual histories, remote copies, asyncio and TypeScript.</summary>
     public static IEnumerable<string> WithSites => WithHistories.Where(commit => commit != "55d85306");
+
+    /// <summary>The releases that have read prefixes, undo ids, stale replicas and fallback files.</summary>
+    public static IEnumerable<string> WithUndo => WithSites.Where(commit => commit != "131f7b03");
+
+    /// <summary>The compatible releases, for a test that needs their executables.</summary>
+    public static IEnumerable<TestCaseData> Builds => Compatible.Select(commit =>
+        commit == Newest ? new TestCaseData(commit) : new TestCaseData(commit).SetCategory(OldReleaseAttribute.Category));
 
     /// <summary>Holds the nodes' directories. In data.tar.gz, n3 lags, and n1 and n2 were killed.</summary>
     public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;

@@ -12,6 +12,8 @@ internal sealed class ReleaseBuild
 
     public ReleaseBuild(string commit)
     {
+        (commit == Release.Newest || TestContext.CurrentContext.Test.AllCategories().Contains(OldReleaseAttribute.Category))
+            .ShouldBeTrue("CI compiles only the newest release: mark this test [OldRelease]");
         var build = new ProcessRunner(Path.Combine(SourceFiles.Root, "KvStore.Tests/Releases/build.sh"), commit).Run();
         if (build.ExitCode == UnknownCommit)
             Assert.Ignore($"the git history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");

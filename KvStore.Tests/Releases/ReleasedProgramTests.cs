@@ -1,5 +1,4 @@
 using KvStore.Tests.Chaos.Nodes;
-using KvStore.Tests.Packaging;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -7,8 +6,8 @@ using Shouldly;
 namespace KvStore.Tests.Releases;
 
 /// <summary>
-/// Today's clients run a release's programs for leases, asyncio and TypeScript. ClientLanguageTests runs the scenarios
-/// that all releases have.
+/// Today's clients run each release's programs on a pseudo-terminal. ClientLanguageTests runs the scenarios that all
+/// releases have with pipes.
 /// </summary>
 [NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 [Slow]
@@ -32,6 +31,12 @@ internal sealed class ReleasedProgramTests
     public void Stop() => _cluster?.Dispose();
 
     [Test]
+    public void A_program_that_writes_watches_and_locks_passes(
+        [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
+        [Values("py", "mjs")] string extension, [Values("data", "locks", "mistakes")] string scenario) =>
+        ShouldPass(commit, extension, scenario);
+
+    [Test]
     public void A_program_with_leases_or_cancellation_passes(
         [ValueSource(typeof(Release), nameof(Release.WithSites))] string commit,
         [Values("py", "mjs")] string extension, [Values("leases", "stopping")] string scenario) =>
@@ -41,7 +46,7 @@ internal sealed class ReleasedProgramTests
     public void The_asyncio_program_passes(string commit) => ShouldPass(commit, "py", "concurrency");
 
     [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
-    public void The_TypeScript_program_compiles_and_passes(string commit) => Shell.Local.Run($"""
+    public void The_TypeScript_program_compiles_and_passes(string commit) => UnattendedTerminal.Run($"""
         project='{_cluster.PathOf(commit)}'
         mkdir -p "$project/node_modules"
         cp -R packaging/clients "$project/node_modules/kvd-client"
@@ -55,6 +60,6 @@ internal sealed class ReleasedProgramTests
     {
         var interpreter = extension == "py" ? "PYTHONPATH=packaging/clients python3 -B" : "node";
         var file = Release.FileOf(commit, $"scenarios.{extension}");
-        Shell.Local.Run($"{interpreter} '{file}' {scenario} {commit}/{scenario}/{extension}/ {Urls}");
+        UnattendedTerminal.Run($"{interpreter} '{file}' {scenario} {commit}/{scenario}/{extension}/ {Urls}");
     }
 }

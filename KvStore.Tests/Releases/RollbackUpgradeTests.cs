@@ -14,6 +14,7 @@ namespace KvStore.Tests.Releases;
 /// <remarks>A key is named after its writes. P and D are a manual put and delete, p and d a program's, and - is the time.</remarks>
 [Parallelizable]
 [Slow]
+[OldRelease]
 internal sealed class RollbackUpgradeTests
 {
     private static readonly string[] s_stories =

@@ -14,7 +14,7 @@ internal sealed class RollingUpgradeTests
     /// <summary>Each build has to read tables that the other one has written.</summary>
     private static readonly Dictionary<string, string> SmallMemTables = new() { ["KVD_STORAGE__MEMTABLE"] = "1MiB" };
 
-    [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
+    [TestCaseSource(typeof(Release), nameof(Release.Builds))]
     public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load(string commit)
     {
         var released = new ReleaseBuild(commit);

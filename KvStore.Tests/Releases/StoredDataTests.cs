@@ -52,6 +52,7 @@ internal sealed class StoredDataTests
             if (Release.WithHistories.Contains(commit)) CheckHistory(release.PathOf("key-history.json"), "versioned/", nodes[2]);
             if (Release.WithSites.Contains(commit)) CheckHistory(release.PathOf("manual-history.json"), "manual/", nodes[2]);
             if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
+            if (Release.WithUndo.Contains(commit)) CheckReadPrefixesAndUndo(release, nodes[0]);
         }
         finally
         {
@@ -84,6 +85,16 @@ internal sealed class StoredDataTests
     {
         using var release = new Release(commit);
         CheckRestorePoints(release, "backups");
+    }
+
+    [TestCaseSource(typeof(Release), nameof(Release.WithUndo))]
+    public void A_service_starts_in_an_outage_with_the_fallback_file_of_a_release(string commit)
+    {
+        using var release = new Release(commit);
+        var service = Kvctl.Run(
+            $"127.0.0.1:{KvdBinary.FreePort()}", "--token-file", release.PathOf("service.txt"), "--timeout", "500ms",
+            "exec", "--env", "service/", "--fallback", release.PathOf("service.fallback"), "--", "printenv", "DB");
+        (service.ExitCode, service.Out).ShouldBe((0, "saved\n"), $"{service}");
     }
 
     /// <summary>The remote lacks only the last increment.</summary>
@@ -153,6 +164,19 @@ internal sealed class StoredDataTests
         }
 
         static IEnumerable<string> FieldsOf(string line) => JsonElement.Parse(line).EnumerateObject().Select(field => $"{field}");
+    }
+
+    private static void CheckReadPrefixesAndUndo(Release release, KvdProcess node)
+    {
+        string[] commands = ["get tables/plain", "put tables/plain v", "get log/plain", "put own/key v"];
+        string[] reader = ["--token-file", release.PathOf("reader.txt")];
+        commands.Select(words => Kvctl.Run(node.Endpoint, [.. reader, .. words.Split(' ')]).ExitCode).ShouldBe([0, 7, 7, 0]);
+        foreach (var place in (string[])["tables", "log"])
+        {
+            KvdCluster.Retry(() => node.LocalSocket, "undo", File.ReadAllText(release.PathOf($"undo-{place}.txt")).Trim());
+            StoredValue.Parse(Kvctl.Run(node.Endpoint, "scan", $"undo/{place}/", "--quorum", "--json").Out)
+                .ShouldBe([new StoredValue($"undo/{place}/REPLACED", "first")]);
+        }
     }
 
     /// <summary>Expects what record.sh has written, also after the upgrade is final.</summary>

@@ -6,6 +6,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>Read prefixes and updates of tokens beside release 0.4.0, which knows neither.</summary>
 [Slow]
+[OldRelease]
 [Parallelizable]
 internal sealed class TokenUpgradeTests
 {

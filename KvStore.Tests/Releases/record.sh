@@ -71,6 +71,8 @@ form() {
   await ctl cluster status
   ctl token create anybody > /dev/null
   ctl token create tables --prefix tables/ > token.txt
+  ctl token create reader --prefix own/ > reader.txt
+  ctl token update reader --read-prefix tables/ > /dev/null
   # By default, the manual changes would expire after a week.
   ctl history enable --manual --for 800000h > /dev/null
 }
@@ -116,6 +118,20 @@ write_manual_history() {
   mkdir -p synced
   printf second > synced/key
   ctl sync synced "manual/$1/synced/" --message "a note in $1" > /dev/null
+}
+
+# write_undo NAME: one command replaces a record of a program, and creates another. undo-NAME.txt gets its id.
+write_undo() {
+  KVCTL_MANUAL=false put "undo/$1/REPLACED" first
+  printf 'REPLACED=second\nCREATED=second\n' | ctl import --format env --prefix "undo/$1/" - > /dev/null
+  ctl history show "undo/$1/CREATED" --json | jq -ser 'map(.change_id // empty)[0]' > "undo-$1.txt"
+}
+
+write_fallback_file() {
+  put service/DB saved
+  ctl token create service --role read --prefix service/ > service.txt
+  "$kvd" ctl --endpoints "$(address 1)" --token-file service.txt exec --env service/ --fallback service.fallback -- true
+  test -s service.fallback
 }
 
 copy_backups() {
@@ -205,6 +221,8 @@ surface() {
 
 repair_n6() { ctl cluster repair && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'; }
 
+n6_is_stale() { [[ $(grep -c 'keeps its stale replica' n6.log) == 8 ]]; }
+
 # A second cluster has two teams in two zones, of which one is preferred. n6 is absent, and its replicas are stale.
 record_sites() {
   local node prefix port=17500
@@ -217,6 +235,9 @@ record_sites() {
   stop 6 KILL
   await repair_n6
   for prefix in a b c; do change_all "$prefix"; done
+  start 6
+  await n6_is_stale
+  stop 6 TERM
   ctl scan --quorum --json > records.jsonl
   ctl cluster ring --json > ring.json
   for node in 1 2 3 4 5; do stop "$node" KILL; done
@@ -236,6 +257,8 @@ put versioned/log/baseline first
 ctl history enable versioned/ --for 800000h > /dev/null
 write_key_history tables
 write_manual_history tables
+write_undo tables
+write_fallback_file
 save_increment
 stop 3 TERM
 fill 1 12
@@ -256,6 +279,7 @@ change_all changed-in-log
 change_all log
 write_key_history log
 write_manual_history log
+write_undo log
 save_increment
 ctl history show --prefix versioned/ --json > key-history.json
 ctl history show --prefix manual/ --json > manual-history.json
@@ -276,6 +300,7 @@ stop 1 KILL
 "$kvd" storage inspect n1 --json | jq -r 'paths | select(last | type == "string") | "storage " + (map(if type == "number" then "[]" else "." + . end) | join(""))' >> surface.txt
 LC_ALL=C sort -u surface.txt > "$target/surface.txt"
 
-pack data.tar.gz n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt {key,manual}-history.json backups points remote
+pack data.tar.gz n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt {key,manual}-history.json backups points remote \
+  reader.txt undo-{tables,log}.txt service.{txt,fallback}
 record_sites
 ls -l "$target"

@@ -1,0 +1,13 @@
+using NUnit.Framework;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>
+/// Marks a test that needs the executables of a release before the newest one. No tier runs it, so CI does not grow
+/// with each release. `./build.sh qualify releases` does.
+/// </summary>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
+internal sealed class OldReleaseAttribute() : CategoryAttribute(Category)
+{
+    public const string Category = "OldRelease";
+}

@@ -1,0 +1,90 @@
+#!/bin/sh
+# What the scripts of each release's users do. A release adds a section, and the earlier sections never change.
+# usage: everyday.sh LEVEL    Runs the sections up to that feature level, in an empty directory.
+# KVCTL_ENDPOINTS is the local socket of a new secured cluster.
+set -eux
+level=$1
+has() { [ "$(kvctl get --quorum "$1")" = "$2" ]; }
+exits() {
+  expected=$1 status=0
+  shift
+  "$@" || status=$?
+  [ "$status" = "$expected" ]
+}
+lacks() { exits 1 kvctl get --quorum "$1"; }
+section() { [ "$level" -ge "$1" ] || exit 0; }
+
+section 1
+kvctl put version 1
+answer=$(kvctl put version 2 --json)
+[ -n "$answer" ]
+exits 4 kvctl put version 3 --if-absent
+has version 2
+seq 60000 > large
+kvctl put list @large
+kvctl put list @large
+kvctl delete list
+lacks list
+seq 5000 | awk '{ printf "{\"key\":\"catalog/%d\",\"value\":\"%060d\"}\n", $1, $1 }' > catalog.jsonl
+kvctl import catalog.jsonl
+kvctl import catalog.jsonl
+[ "$(kvctl scan catalog/ --quorum --keys-only | wc -l)" = 5000 ]
+kvctl token create ci > ci.token
+kvctl snapshot save saved.snapshot
+kvctl delete version
+kvctl snapshot restore saved.snapshot --merge
+has version 2
+
+section 2
+echo A=2 > app.env
+kvctl put env/A 1 -q
+kvctl lock deploy -- kvctl import app.env --format env --prefix env/
+kvctl import app.env --format env --prefix env_
+has env/A 2
+kvctl put tmp/a 1 -q
+kvctl lock cleanup -- kvctl delete --prefix tmp/
+kvctl delete --prefix catalog
+lacks tmp/a
+lacks catalog/1
+kvctl put version 3
+kvctl snapshot restore saved.snapshot --prefix version --overwrite
+has version 2
+kvctl token create reader > reader.token
+mkfifo events
+kvctl --token-file reader.token watch version > events 2>&1 &
+{
+  read -r _
+  kvctl token revoke reader
+  kill $! 2> /dev/null || true
+} < events
+
+section 3
+kvctl history enable config/
+mkdir config
+printf 1 > config/a
+kvctl sync config config/
+printf 2 > config/a
+kvctl sync config config/
+kvctl --token-file ci.token put config/a 3
+kvctl rollback config/a
+has config/a 2
+kvctl history purge config/a
+
+section 4
+kvctl --token-file ci.token put version 4 -q
+kvctl rollback version
+has version 2
+kvctl history disable --manual --yes
+kvctl put version 5 -q
+kvctl sync config unrecorded/
+printf 3 > config/a
+kvctl sync config unrecorded/
+has unrecorded/a 3
+kvctl delete version
+
+section 5
+kvctl put version 6 --yes
+kvctl copy config/ staging/ --yes
+has staging/a 2
+kvctl token update ci --prefix staging/
+kvctl token revoke ci --yes
