@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Protocol.Wire;
 using Microsoft.Win32.SafeHandles;
 using static KvStore.Daemon.Ctl.Framework.Children.ProcessSyscalls;
 
@@ -131,7 +132,7 @@ internal static class ChildProcess
 
         // The command has another pid, and would conclude that the watchdog is not its own.
         var variables = Variables(options.Variables, context);
-        if (Standby.OwnsWatchdog(context.Streams.Environment)) Set(variables, Standby.WatchdogPidVariable, null);
+        if (Standby.OwnsWatchdog(context.Streams.Environment)) Set(variables, (Standby.WatchdogPidVariable, null));
         var spawn = Guard.For(
             [.. command.Words.Select(RawArguments.ToBytes)], variables, channel, DeadlineNs(options),
             (int?)input?.SafeFileHandle.DangerousGetHandle());
@@ -162,21 +163,25 @@ internal static class ChildProcess
     private static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
     {
         var variables = ChildEnvironment.Variables();
-        foreach (var (name, value) in context.Settings.Inherited) Set(variables, name, value);
-        foreach (var (name, value) in added) Set(variables, name, value);
+        foreach (var (name, value) in context.Settings.Inherited) Set(variables, (name, value));
+        Set(variables, [.. added]);
 
         // Mark the command's writes as those of a program, unless the user has chosen, or a lock implies it.
         var isDecided = context.Streams.Environment(GlobalOptions.ManualVariable) is { Length: > 0 }
             || added.Any(variable => variable.Name == HeldLock.Variable);
-        if (!isDecided) Set(variables, GlobalOptions.ManualVariable, "false");
+        if (!isDecided) Set(variables, (GlobalOptions.ManualVariable, "false"));
         return variables;
     }
 
-    private static void Set(List<byte[]> variables, string name, string? value)
+    /// <summary>Replaces variables in one pass, because there may be 100,000. A null value removes its name.</summary>
+    /// <param name="changes">Each name occurs once.</param>
+    internal static void Set(List<byte[]> variables, params (string Name, string? Value)[] changes)
     {
-        var start = RawArguments.ToBytes($"{name}=");
-        variables.RemoveAll(variable => variable.AsSpan().StartsWith(start));
-        if (value is not null) variables.Add([.. start, .. RawArguments.ToBytes(value)]);
+        var starts = changes.Select(change => (ReadOnlyMemory<byte>)RawArguments.ToBytes($"{change.Name}="))
+            .ToHashSet(KeyComparer.Instance);
+        variables.RemoveAll(variable => starts.Contains(variable.AsMemory(0, Array.IndexOf(variable, (byte)'=') + 1)));
+        foreach (var (name, value) in changes)
+            if (value is not null) variables.Add(RawArguments.ToBytes($"{name}={value}"));
     }
 
     /// <summary>Reads the clock first, so that a pause between the two readings makes the deadline earlier and not later.</summary>

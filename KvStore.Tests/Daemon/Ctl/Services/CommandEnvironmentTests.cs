@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
@@ -9,6 +10,18 @@ namespace KvStore.Tests.Daemon.Ctl.Services;
 
 internal sealed class CommandEnvironmentTests
 {
+    [Test]
+    public void Many_variables_replace_the_inherited_ones_in_linear_time()
+    {
+        const int Count = 200_000;
+        List<byte[]> variables = [.. "V1=old V1=twice V=a=b V2 GONE=1".Split(' ').Select(Encoding.UTF8.GetBytes)];
+        var watch = Stopwatch.StartNew();
+        ChildProcess.Set(variables, [("GONE", null), .. Enumerable.Range(0, Count).Select(i => ($"V{i}", "new"))]);
+        watch.Elapsed.ShouldBeLessThan(TimeSpan.FromSeconds(20), "a pass for each variable takes minutes");
+        variables.Take(4).Select(Encoding.UTF8.GetString).ShouldBe(["V=a=b", "V2", "V0=new", "V1=new"]);
+        variables.Count.ShouldBe(Count + 2);
+    }
+
     [Test]
     public void Usual_and_allowed_names_pass_and_a_folder_of_Consul_is_skipped()
     {
