@@ -39,8 +39,6 @@ internal sealed class CopyCommand : CtlCommand
     {
         var from = PrefixOf(parse.GetRequiredValue(_from));
         var to = PrefixOf(parse.GetRequiredValue(_to));
-        if (from.AsSpan().StartsWith(to) || to.AsSpan().StartsWith(from))
-            throw new UsageException("FROM and TO overlap: choose prefixes of which neither begins with the other");
         var isPlan = parse.GetValue(_plan.Plan);
         await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks: !isPlan && !parse.GetValue(_plan.Yes));
 
@@ -48,6 +46,7 @@ internal sealed class CopyCommand : CtlCommand
         await using var client = await context.ConnectAsync();
         await ClusterSurvey.AwaitMergesAsync(client, context);
         var wanted = await LoadAsync(client, from, to, context);
+        RefuseOverlap(wanted, from, to);
 
         // The plan masks a value by its new key, which may no longer suggest a secret.
         var detail = _plan.DetailOf(parse, context);
@@ -91,6 +90,18 @@ internal sealed class CopyCommand : CtlCommand
         if (leased > 0) context.Say($"kvctl: records that are left out for their lease: {HumanText.Count(leased)}");
         if (leased > 0 || wanted.Puts.Count > 0) return wanted.Puts;
         throw Refusal(KvError.NotFound, $"no key begins with '{KeyText.Display(from)}'", "'kvctl du' lists the prefixes");
+    }
+
+    /// <summary>One prefix may begin with the other, as long as the copy changes no key of its source.</summary>
+    private static void RefuseOverlap(IReadOnlyCollection<WriteOperation> wanted, byte[] from, byte[] to)
+    {
+        var names = wanted.Select(put => put.Key[to.Length..]).ToHashSet(KeyComparer.Instance);
+        var shared = wanted.Select(put => put.Key)
+            .FirstOrDefault(key => key.Span.StartsWith(from) && names.Contains(key[from.Length..]));
+        if (shared.IsEmpty) return;
+        throw new UsageException(
+            $"FROM and TO overlap: the copy would replace '{KeyText.Display(shared.Span)}', which it also copies. "
+            + "Choose another TO, or undo an earlier copy first");
     }
 
     private static WriteOperation PutOf(in ScanRecord record, byte[] key)

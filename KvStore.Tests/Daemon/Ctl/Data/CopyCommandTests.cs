@@ -78,8 +78,19 @@ internal sealed class CopyCommandTests
         plan.Out.ShouldNotContain("hunter2");
     }
 
-    [TestCase("shop/ shop/old/", "overlap")]
-    [TestCase("{shop}/old/ {shop}/", "overlap")]
+    [Test]
+    public async Task Nested_prefixes_are_refused_only_if_a_new_key_is_a_source_key()
+    {
+        await RunAsync(0, "copy shop/ {shop}/qa/");
+        await RunAsync(0, "copy {shop}/qa/ {shop}/");
+        await RunAsync(0, "copy {shop}/qa/ {shop}/qa/qa/");
+        await RunAsync(0, "put {shop}/qa/a 3");
+        foreach (var prefixes in (string[])["{shop}/qa/ {shop}/", "{shop}/ {shop}/qa/"])
+            (await RunAsync(2, $"copy {prefixes} --overwrite")).Error.ShouldContain("would replace '{shop}/qa/");
+        (await StoredAsync()).ShouldBe("a=1 b=2 qa/a=3 qa/b=2 qa/qa/a=1 qa/qa/b=2");
+    }
+
+    [TestCase("shop/ shop/", "overlap")]
     [TestCase("shop {shop}/", "ends within a name")]
     [TestCase("shop/ {shop}", "ends within a name")]
     [TestCase("shop/* {shop}/", "no wildcards")]
