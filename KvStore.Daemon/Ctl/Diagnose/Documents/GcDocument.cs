@@ -47,7 +47,11 @@ internal static class GcDocument
             : HumanText.Wrap(
                 "Nothing blocks garbage collection. A node reclaims the disk space of deleted, overwritten and expired records "
                 + "within hours, if they take a third of its tables and over 8 MiB. Less may stay until later writes. "
-                + "The compaction waits while its result would not fit on the disk.");
+                + "The compaction waits while its result would not fit on the disk.")
+            + "\n" + HumanText.Wrap(
+                "A key history keeps such values for longer: by default, for seven days after a manual change. "
+                + "'sudo kvctl history list' shows the size of the histories, "
+                + "and 'sudo kvctl history purge --prefix PREFIX' deletes past values for good.");
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(

@@ -82,6 +82,7 @@ public sealed class GcWhyCommandTests
 
     [TestCase("3", 0, "n3 has been unreachable")]
     [TestCase("5", 0, "Nothing blocks garbage collection")]
+    [TestCase("5", 0, "history purge --prefix")]
     [TestCase("15", 10, "1 partition did not answer")]
     [TestCase("16", 2, "there is no partition 16")]
     public async Task It_can_be_asked_about_one_partition(string partition, int code, string said)
@@ -89,7 +90,7 @@ public sealed class GcWhyCommandTests
         await using var node = Leading(15, new HeldFloor(3, FloorObstacle.Away, 3, 2 * Day, 5 * Day));
         var run = await CtlRun.AtAsync(node, "gc", "why", "--partition", partition);
         run.Code.ShouldBe(code, run.Error);
-        (run.Out + run.Error).ShouldContain(said);
+        (run.Out + run.Error).ReplaceLineEndings(" ").ShouldContain(said);
     }
 
     private static TopologyReply WithFormer(ScriptedNode node, params FormerMember[] former)
