@@ -204,7 +204,8 @@ internal sealed class NodeChannel : IDisposable
         var credentials = _pass.Credentials;
         try
         {
-            return await NodeConnection.OpenAsync(Address, _options, credentials, _timer, _closing.Token).ConfigureAwait(false);
+            return await NodeConnection.OpenAsync(
+                Address, _options, credentials, _pass.SocketNode, _timer, _closing.Token).ConfigureAwait(false);
         }
         catch (KvException refusal) when (refusal is { Code: KvError.Unauthorized, Retryable: true, HasOtherKey: false })
         {
@@ -215,7 +216,8 @@ internal sealed class NodeChannel : IDisposable
         {
             await _pass.RenewAsync(_closing.Token).ConfigureAwait(false);
             if (ReferenceEquals(credentials, _pass.Credentials)) throw;
-            return await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _timer, _closing.Token).ConfigureAwait(false);
+            return await NodeConnection.OpenAsync(
+                Address, _options, _pass.Credentials, _pass.SocketNode, _timer, _closing.Token).ConfigureAwait(false);
         }
     }
 

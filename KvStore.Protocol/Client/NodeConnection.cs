@@ -71,7 +71,8 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>Connects and performs the handshake.</summary>
     /// <exception cref="KvException">The node does not answer, or refuses the handshake.</exception>
     public static async Task<NodeConnection> OpenAsync(
-        string address, KvClientOptions options, Credentials? credentials, TickTimer timer, CancellationToken cancellation)
+        string address, KvClientOptions options, Credentials? credentials, ushort socketNode, TickTimer timer,
+        CancellationToken cancellation)
     {
         var compresses = options.Compression ?? (HostPort.TryParse(address, out var remote) && !remote.IsLoopback);
         var hello = new Hello
@@ -79,6 +80,7 @@ internal sealed class NodeConnection : IDisposable
             Name = options.Name,
             ClusterId = options.ClusterId,
             User = options.User,
+            SocketNode = socketNode,
             WriteOrigin = options.WriteOrigin,
             Features = compresses ? Features.AcceptsLz4 : default,
         };

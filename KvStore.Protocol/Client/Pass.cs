@@ -18,10 +18,14 @@ internal sealed class Pass(KvClientOptions options)
 
     public Credentials? Credentials => _credentials;
 
+    /// <summary>The node whose local socket is among the endpoints, or 0.</summary>
+    public ushort SocketNode { get; private set; }
+
     /// <summary>Learns from a handshake that has succeeded.</summary>
     public void Observe(string address, HelloAck handshake)
     {
         _wasAccepted = true;
+        if (NodeAddress.IsPath(address) && options.Endpoints.Contains(address)) SocketNode = handshake.Node;
         if (_credentials is null && NodeAddress.IsPath(address)) _socket = address;
         if (address == _socket && KeyPin.TryRead(handshake.AuthNonce.Span, out var key) && key != _credentials?.Cluster)
             _credentials = new Credentials(key, handshake.AuthProof);

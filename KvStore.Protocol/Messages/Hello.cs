@@ -17,7 +17,7 @@ public enum ConnectionRole : byte
 /// <code>
 /// "KVD1", u8 min version, u8 max version, u8 role, u8 lane, u16 node (0 = none), u128 cluster id (0 = any),
 /// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level,
-/// string user, u8 1 = manual changes, and only then string message
+/// string user, u8 1 = manual changes, and only then string message, optional u16 node of the local socket
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -69,6 +69,9 @@ public sealed record Hello
     /// <summary>Whether a program or a person makes the connection's writes.</summary>
     internal WriteOrigin WriteOrigin { get; init; }
 
+    /// <summary>The node at whose local socket an operator is, or 0. It needs the cluster's secret.</summary>
+    internal ushort SocketNode { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -89,6 +92,7 @@ public sealed record Hello
         writer.UInt8(FeatureLevel);
         writer.String(User);
         WriteOrigin.Encode(ref writer);
+        if (SocketNode != 0) writer.UInt16(SocketNode);
         writer.Complete();
     }
 
@@ -123,6 +127,7 @@ public sealed record Hello
             FeatureLevel = reader.ReadUInt8(),
             User = reader.ReadString(),
             WriteOrigin = WriteOrigin.Decode(ref reader),
+            SocketNode = reader.ReadUInt16(),
         };
     }
 }

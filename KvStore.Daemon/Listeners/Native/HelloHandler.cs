@@ -102,7 +102,8 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         var identity = FixedIdentityOf(connection, hello);
         if ((identity is { } known ? Login.Fixed(host, known, connection.RemoteName) : Authenticate(channel, hello)) is not { } login) return;
         if (local is not null) login.SetAuthor(local.AuthorOn(host.Name, hello.User));
-        else if (login.Principal is { Identity: Identity.Member, Author: { } author }) login.SetAuthor(author with { Name = hello.User });
+        else if (login.Principal is { Identity: Identity.Member, Author: { } author })
+            login.SetAuthor(OperatorOf(hello, author));
 
         var ack = AckFor(identity, self);
         var compress = (hello.Features & Features.AcceptsLz4) != 0;
@@ -170,4 +171,10 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         Identity.Operator when host.Cluster?.Credentials is { } own => self with { AuthNonce = own.Cluster.ToBytes(), AuthProof = own.Secret },
         _ => self,
     };
+
+    /// <summary>An operator at one node's local socket is the same author on all nodes.</summary>
+    private Author OperatorOf(Hello hello, Author remote) =>
+        host.Cluster?.Topology.Members.FirstOrDefault(member => member.Id.Value == hello.SocketNode) is { } own
+            ? new Author(AuthorKind.LocalOperator, hello.User, own.Name)
+            : remote with { Name = hello.User };
 }

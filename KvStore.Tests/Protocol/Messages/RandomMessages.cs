@@ -218,6 +218,7 @@ internal static class RandomMessages
     private static Hello RandomHello(Random r) => new()
     {
         WriteOrigin = WriteOrigin.Manual("note"),
+        SocketNode = 3,
         MinVersion = (byte)r.Next(ProtocolVersion.Max + 1),
         MaxVersion = (byte)r.Next(ProtocolVersion.Min, 256),
         Role = (ConnectionRole)r.Next(1, 3),
