@@ -34,8 +34,8 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
 
     private const string RestoreKey = "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME --key KEY --overwrite'";
 
-    private const string PutAgain =
-        "'kvctl history show KEY' lists the revisions, and 'kvctl get KEY --at REVISION' prints a value to put again";
+    private const string UseRevision =
+        "'kvctl history show KEY' lists the revisions, and 'kvctl rollback KEY --to REVISION' returns to one";
 
     private const string DoubtAdvice = "give another time, or a revision from 'kvctl history show KEY'. "
         + "'kvctl rollback --recorded-times' goes by the times that it lists";
@@ -100,7 +100,7 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
 
     public static Obstacle WrittenByProgram(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.WrittenByProgram,
-        $"a program has written {Quoted(key)} since, and a rollback leaves that write as it is", PutAgain);
+        $"a program has written {Quoted(key)} since, and a rollback leaves that write as it is", UseRevision);
 
     public static Obstacle ChangedMeanwhile(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.Changed,
@@ -110,7 +110,9 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
     public static Obstacle ChangedSince(ReadOnlyMemory<byte> key, RecordedChange? later) => new(
         ObstacleKind.Changed,
         $"{Quoted(key)} has changed since that command{(later is null ? "" : $", last by {later.Author}")}",
-        later?.By.Stamp is { } stamp ? $"if that later change is wrong too, undo it first: its id is {stamp.Id}" : PutAgain);
+        later?.By.Stamp is { } stamp
+            ? $"if that later change is wrong too, undo it first: its id is {stamp.Id}"
+            : UseRevision);
 
     public static Obstacle Leased(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.Leased, $"{Quoted(key)} has a lease, so it belongs to a running program", "stop that program first");

@@ -6,7 +6,10 @@ namespace KvStore.Daemon.Undo;
 /// <summary>The changes that the histories have of one manual command. A client chooses the id, so the token counts, too.</summary>
 internal sealed class RecordedCommand(ChangeStamp stamp, ReadOnlyMemory<byte> firstKey, RecordedChange first)
 {
-    public ChangeStamp Stamp => stamp;
+    public const string WithoutToken = "@operator";
+
+    /// <summary>Has the highest count of its changes. A batch that is sent again may change fewer keys.</summary>
+    public ChangeStamp Stamp { get; private set; } = stamp;
 
     public Author By { get; private set; } = first.By;
 
@@ -42,14 +45,20 @@ internal sealed class RecordedCommand(ChangeStamp stamp, ReadOnlyMemory<byte> fi
         return a[..length];
     }
 
-    /// <summary>An operator's command reaches its own node at the local socket, which knows more than the others.</summary>
+    /// <summary>Before release 0.6, only the node at an operator's local socket knew where that operator was.</summary>
     public static Author BetterOf(Author a, Author b) => b.Kind == AuthorKind.LocalOperator ? b : a;
 
-    public bool Has(RecordedChange change) => change.By.Stamp == stamp && change.By.TokenName == By.TokenName;
+    /// <summary>Returns the word by which an undo chooses an author. No token has the name of the others.</summary>
+    public static string NameOf(Author author) => author.TokenName is "" ? WithoutToken : author.TokenName;
+
+    public bool Has(RecordedChange change) => change.By.Stamp?.Id == Stamp.Id && change.By.TokenName == By.TokenName;
 
     /// <summary>Call it once for each key.</summary>
-    public void Add(ReadOnlyMemory<byte> key, RecordedChange change)
+    /// <param name="changes">The command's changes of that key, newest first.</param>
+    public void Add(ReadOnlyMemory<byte> key, params IReadOnlyList<RecordedChange> changes)
     {
+        var change = changes[0];
+        Stamp = Stamp with { Keys = Math.Max(Stamp.Keys, changes.Max(one => one.By.Stamp?.Keys ?? 0)) };
         if (change.Found) Puts++;
         else Deletes++;
         By = BetterOf(By, change.By);
@@ -68,7 +77,7 @@ internal sealed class CommandList
     /// <summary>About the memory that a full list takes.</summary>
     public const int Bytes = 3 * MaxCount * 1_000;
 
-    private Dictionary<(ChangeStamp, string Token), RecordedCommand> _commands = [];
+    private Dictionary<(string? Id, string Token), RecordedCommand> _commands = [];
     private long _oldestMs;
 
     public List<RecordedCommand> NewestFirst =>
@@ -77,12 +86,12 @@ internal sealed class CommandList
     /// <param name="changes">Of one key, oldest first.</param>
     public void Add(ReadOnlyMemory<byte> key, IEnumerable<RecordedChange> changes)
     {
-        foreach (var change in changes.Reverse().DistinctBy(change => (change.By.Stamp, change.By.TokenName)))
+        foreach (var group in changes.Reverse().GroupBy(change => (change.By.Stamp?.Id, change.By.TokenName)))
         {
-            if (change.By.Stamp is not { } stamp) continue;
-            if (!_commands.TryGetValue((stamp, change.By.TokenName), out var command) && change.TimeMs >= _oldestMs)
-                _commands[(stamp, change.By.TokenName)] = command = new RecordedCommand(stamp, key, change);
-            command?.Add(key, change);
+            if (group.First() is not { By.Stamp: { } stamp } change) continue;
+            if (!_commands.TryGetValue(group.Key, out var command) && change.TimeMs >= _oldestMs)
+                _commands[group.Key] = command = new RecordedCommand(stamp, key, change);
+            command?.Add(key, [.. group]);
         }
 
         if (_commands.Count < 3 * MaxCount) return;

@@ -11,7 +11,8 @@ internal static class Refusals
 
     public static KvException Of(Obstacle obstacle, CommandList? commands)
     {
-        var lines = string.Concat((commands?.NewestFirst ?? []).Take(NamedCommands).Select(command => $"\n    {command}"));
+        var rows = CommandRow.Folded(commands?.NewestFirst ?? []).Take(NamedCommands);
+        var lines = string.Concat(rows.Select(row => $"\n    {row.Command}{row.Note}"));
         var undo = lines == "" ? "" : $"\n  'kvctl undo ID' reverts one command. The newest since that time are:{lines}";
         return (obstacle with { Reason = $"{obstacle.Reason}. Nothing was changed", Advice = obstacle.Advice + undo }).Refusal();
     }
@@ -27,7 +28,7 @@ internal static class Refusals
         _ => throw new KvException(KvError.InvalidRequest, $"several commands have used the id {id}. Nothing was changed")
         {
             Advice = string.Concat(commands.Take(NamedCommands).Select(command => $"{command}\n  "))
-                + "choose one by a longer prefix, or use 'kvctl rollback'",
+                + $"choose one {ChoiceAmong(commands)}, or use 'kvctl rollback'",
         },
     };
 
@@ -36,6 +37,11 @@ internal static class Refusals
         $"found {HumanText.Count(found)} of {HumanText.Count(command.Stamp.Keys)} keys of the command{Under(prefix)}",
         $"the others {(prefix.Length > 0 ? "are outside this prefix, " : "")}were not changed, "
         + "are fast writes that are not merged yet, or have left the history");
+
+    private static string ChoiceAmong(List<RecordedCommand> commands) => commands.Count == 1
+        ? "by a longer prefix"
+        : string.Join(
+            " or ", commands.Take(NamedCommands).Select(one => $"with --by {RecordedCommand.NameOf(one.By)}"));
 
     private static string Under(byte[] prefix) => prefix.Length == 0 ? "" : $" under {Obstacle.Quoted(prefix)}";
 

@@ -21,6 +21,9 @@ internal sealed class UndoPlan(int partitions)
     /// <summary>The command that it undoes. Null for a rollback.</summary>
     public RecordedCommand? Command { get; set; }
 
+    /// <summary>Whether a rollback to a revision goes back past a write that the history lacks.</summary>
+    public bool RevertsProgram { get; set; }
+
     /// <summary>The policies under its prefix. None for a single key.</summary>
     public HistoryPolicies Policies { get; set; } = HistoryPolicies.None;
 
@@ -57,6 +60,7 @@ internal sealed class UndoPlan(int partitions)
             yield return $"this undoes changes of {Authors[0]}";
         }
 
+        if (RevertsProgram && Written.Any()) yield return "this undoes what a program has written since that revision";
         if (!Policies.HasManual) yield break;
         var ofPrograms = Written.Where(step => Array.Exists(step.Authors, author => !author.IsManual));
         foreach (var (policy, keys) in ofPrograms.CountBy(step => Policies.Find(step.Key.Span)!))

@@ -25,18 +25,24 @@ internal sealed class UndoPlanner(
     /// <summary>Gets the size of what the planner keeps from a scan. It may throw.</summary>
     public Action<int>? Reserve { get; init; }
 
+    /// <summary>
+    /// If there are any, it searches for commands only under these prefixes. None of them begins with another.
+    /// </summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> Scopes { get; set; } = [];
+
     /// <summary>Returns the newest commands that have changed keys under a prefix.</summary>
     public async Task<List<RecordedCommand>> ListAsync(byte[] prefix)
     {
         Reserve?.Invoke(CommandList.Bytes);
         var commands = new CommandList();
-        await foreach (var (_, page) in histories.PagesAsync(new(HistoryScope.Prefix, prefix) { OmitsValues = true }))
+        await foreach (var page in PagesAsync(new(HistoryScope.Prefix, prefix) { OmitsValues = true }))
             foreach (var history in page.Keys) commands.Add(history.Key, history.Changes);
         return commands.NewestFirst;
     }
 
     /// <param name="prefix">Where it looks for the command's keys.</param>
-    public async Task<UndoPlan> UndoAsync(string id, byte[] prefix)
+    /// <param name="by">Chooses among the authors who have used the id: <see cref="RecordedCommand.NameOf"/>.</param>
+    public async Task<UndoPlan> UndoAsync(string id, byte[] prefix, string? by = null)
     {
         var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
         var sinceMs = long.MaxValue;
@@ -53,8 +59,9 @@ internal sealed class UndoPlanner(
         }
 
         // A second scan reads the values, of only that prefix and time. The history may have lost keys meanwhile.
-        var command = plan.Command = Refusals.OnlyOf(commands.NewestFirst, id, prefix);
-        await foreach (var (_, page) in histories.PagesAsync(new(HistoryScope.Prefix, command.Prefix) { SinceMs = Math.Max(0, sinceMs) }))
+        var command = plan.Command = Refusals.OnlyOf(commands.NewestFirst, by is null ? id : $"{id} by {by}", prefix);
+        var values = new KeyHistoryRequest(HistoryScope.Prefix, command.Prefix) { SinceMs = Math.Max(0, sinceMs) };
+        await foreach (var page in PagesAsync(values))
         {
             foreach (var some in page.Keys.Where(history => history.Changes.Any(command.Has)).Chunk(AtOnce))
                 await AddAsync(plan, some, (history, current) => UndoOf(history, command, current));
@@ -65,7 +72,8 @@ internal sealed class UndoPlanner(
         RequireComplete(plan, _ => true, plan.Written.Any() ? "undoes the keys that can be restored" : null);
         return plan;
 
-        bool HasId(RecordedChange change) => change.By.Stamp?.Id == id;
+        bool HasId(RecordedChange change) =>
+            change.By.Stamp?.Id == id && (by is null || RecordedCommand.NameOf(change.By) == by);
     }
 
     public async Task<UndoPlan> RollBackAsync(byte[] prefix, HistoryPoint point)
@@ -109,6 +117,8 @@ internal sealed class UndoPlanner(
         if (point is { Version: null }) commands.Add(history.Key, ChangesAfter(history, point));
         if (obstacle is not null) throw Refusals.Of(obstacle, commands);
         await AddAsync(plan, [history], (_, current) => RollbackOf(history, point, current));
+        plan.RevertsProgram = history.IsManual && point?.Version is not null
+            && Enumerable.Range(past.Next, history.Changes.Count - past.Next).Any(at => ShowsProgram(history, at));
         return plan.Steps is [{ Obstacle: { IsInHistory: true } unknown }] ? throw unknown.Refusal() : plan;
     }
 
@@ -136,7 +146,7 @@ internal sealed class UndoPlanner(
         return UndoStep.Of(history, past, history.Changes.Count, current, conflict, nowMs);
     }
 
-    /// <summary>Returns the record that a rollback wants. It never replaces a write that the history lacks.</summary>
+    /// <summary>Returns the record that a rollback wants. Only a revision replaces an unrecorded write.</summary>
     private Verdict TargetOf(KeyHistory history, HistoryPoint? point)
     {
         var count = history.Changes.Count;
@@ -144,9 +154,7 @@ internal sealed class UndoPlanner(
         var gap = history.Changes.ToList().FindLastIndex(change => change.Kind == RecordedChangeKind.Baseline);
         var past = point is null ? Verdict.Before(history, count - 1) : Verdict.At(history, point, nowMs);
         var endsWithGap = gap > 0 && gap == count - 1 && (history.IsManual || point is null);
-        var skipsGap = history.IsManual && point?.Version is not null && past.Obstacle is null
-            && Enumerable.Range(past.Next, count - past.Next).Any(position => ShowsProgram(history, position));
-        return endsWithGap || skipsGap ? Verdict.Of(Obstacle.WrittenByProgram(history.Key)) : past;
+        return endsWithGap && point?.Version is null ? Verdict.Of(Obstacle.WrittenByProgram(history.Key)) : past;
     }
 
     /// <summary>A gap between two absences may be no more than a repeated deletion.</summary>
@@ -154,9 +162,13 @@ internal sealed class UndoPlanner(
         history.Changes[position] is { Kind: RecordedChangeKind.Baseline } gap
         && (gap.Found || history.Changes[position - 1].IsLiveAt(gap.TimeMs));
 
+    private IAsyncEnumerable<KeyHistoryReply> PagesAsync(KeyHistoryRequest request) => Scopes
+        .Where(scope => scope.Span.StartsWith(request.Prefix.Span)).DefaultIfEmpty(request.Prefix).ToAsyncEnumerable()
+        .SelectMany(scope => histories.PagesAsync(request with { Prefix = scope })).Select(step => step.Page);
+
     private async IAsyncEnumerable<KeyHistoryReply> ScanAsync(KeyHistoryRequest request, UndoPlan plan)
     {
-        await foreach (var (_, page) in histories.PagesAsync(request))
+        await foreach (var page in PagesAsync(request))
         {
             if (page.Policies.Version >= plan.Policies.Version) plan.Policies = page.Policies;
             if (page.Keys is [var any, ..]) plan.Rooms[KeyPartition.Of(any.Key.Span, histories.Partitions)] = page.Room;

@@ -51,6 +51,12 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose nodes accept a <see cref="ChangeStamp"/> behind the longest message.</summary>
     internal const byte LongNotes = 5;
 
+    /// <summary>The level at which the stamp of a command in one entry counts only the keys that change.</summary>
+    internal const byte ExactStamps = 6;
+
+    /// <summary>The level whose nodes answer an <see cref="OwnTokenRequest"/>.</summary>
+    internal const byte OwnToken = 6;
+
     /// <summary>The level that brings updates of tokens, and <see cref="AccessToken.ReadPrefixes"/>.</summary>
     internal const byte EditableRights = 5;
 

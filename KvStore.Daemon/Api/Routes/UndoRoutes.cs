@@ -13,6 +13,8 @@ internal static class UndoRoutes
     private const int ItemBytes = 400;
 
     private static readonly Parameter s_id = new("id", "the change_id of the command to undo; prefix narrows the search");
+    private static readonly Parameter s_by =
+        new("by", $"if several authors have used id: the name of a token, or {RecordedCommand.WithoutToken}");
     private static readonly Parameter s_key = new("key", "the key to roll back; without to, by its last change");
     private static readonly Parameter s_to = new("to", "a time in ISO 8601, or an age such as 10m; for a key also a revision");
     private static readonly Parameter<bool> s_skip =
@@ -28,7 +30,7 @@ internal static class UndoRoutes
     public static Route Plan { get; } = new(
         "GET", "/v1/undo", "planUndo", "Plans the undo of a command, or a rollback. It changes nothing.", PlanAsync)
     {
-        Parameters = [s_id, s_key, Parameters.Prefix, s_to, s_skip, Parameters.Timeout],
+        Parameters = [s_id, s_key, Parameters.Prefix, s_to, s_skip, Parameters.Timeout, s_by],
         Successes = [new(200, "the writes for POST /v1/batch", (Success.Json, [UndoPlanDocument.Schema]))],
     };
 
@@ -67,11 +69,13 @@ internal static class UndoRoutes
     private static async Task<UndoPlan> PlanOfAsync(ApiRequest request)
     {
         var (planner, prefix) = (PlannerOf(request), HistoryRoutes.PrefixOf(request));
+        if (request.Text(s_by) is not null && request.Text(s_id) is null)
+            throw ApiErrors.Invalid("by needs id", "a rollback reverts the changes of all authors");
         switch (request.Text(s_id), request.Bytes(s_key), request.Text(s_to))
         {
             case ({ } id, null, null):
                 if (!ChangeStamp.IsId(id)) throw ApiErrors.Invalid($"id must be {ChangeStamp.ExpectedId}", "GET /v1/commands lists the ids");
-                return await planner.UndoAsync(id, prefix);
+                return await planner.UndoAsync(id, prefix, request.Text(s_by));
             case (null, null, { } to):
                 return await planner.RollBackAsync(prefix, await TimeOfAsync(request, to, prefix));
             case (null, { } key, var to) when prefix.Length == 0 && !planner.SkipsIncomplete:

@@ -16,6 +16,8 @@ internal sealed class UndoCommand : RevertingCommand
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "look only at the keys with this prefix");
     private readonly Option<bool> _skip =
         Parameters.Flag("--skip-incomplete", "leave out the keys that cannot be restored, and exit with 10 then");
+    private readonly Option<string?> _by = Parameters.Text(
+        "--by", "AUTHOR", $"if several authors have used ID: the name of a token, or {RecordedCommand.WithoutToken}");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool>[] _withId;
 
@@ -23,7 +25,7 @@ internal sealed class UndoCommand : RevertingCommand
     {
         Arguments.Add(_id);
         _withId = [Plan.Plan, Plan.Diff, Plan.ShowSecrets, _skip, Plan.Yes];
-        AddOptions([_prefix, .. _withId, _keyBase64]);
+        AddOptions([_prefix, _by, .. _withId, _keyBase64]);
     }
 
     public override string Details =>
@@ -37,13 +39,16 @@ internal sealed class UndoCommand : RevertingCommand
         if (!parse.GetValue(_keyBase64)) KeyPrefix.RefuseWildcard(prefix);
         if (id is null && Array.Find(_withId, parse.GetValue) is { } option)
             throw new UsageException($"{option.Name} needs ID; 'kvctl undo' alone lists the ids");
+        var by = parse.GetValue(_by);
+        if (id is null && by is not null) throw new UsageException("--by needs ID; 'kvctl undo' alone lists the ids");
         if (id is not null && !ChangeStamp.IsId(id))
             throw new UsageException($"ID must be {ChangeStamp.ExpectedId}: 'kvctl undo' lists the ids. For a key, use 'kvctl rollback KEY'");
 
         await using var client = await context.ConnectAsync();
         var planner = await PlannerAsync(client, parse.GetValue(_skip), context);
+        planner.Scopes = await TokenScopes.UnderAsync(prefix, client, context);
         if (id is null) return List(await ExplainedAsync(planner.ListAsync(prefix), prefix), context);
-        var plan = await ExplainedAsync(planner.UndoAsync(id, prefix), prefix);
+        var plan = await ExplainedAsync(planner.UndoAsync(id, prefix, by), prefix);
         if (!context.Settings.Json) context.Say($"kvctl: command {plan.Command}");
         return await WriteAsync(client, plan, prefix.Length > 0 ? prefix : plan.Command!.Prefix.ToArray(), parse, context);
     }

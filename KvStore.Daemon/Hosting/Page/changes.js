@@ -101,15 +101,16 @@ const button = (label, title, parameters) => {
   return mayWriteIn(parameters.prefix) ? element : '';
 };
 
-const rowOf = (prefix, { time, by, message, what, change_id: id, isWhole }) => {
+const rowOf = (prefix, { time, by, token, message, what, change_id: id, isWhole }) => {
   // The command may have keys in other folders.
   const widest = session.identity.prefixes.find(allowed => prefix.startsWith(allowed)) ?? '';
   const to = new Date(Date.parse(time) - 1).toISOString();
+  const command = { id, by: token ?? '@operator', prefix: isWhole ? prefix : widest };
   return make('li', {},
     make('span', { class: 'when' }, moment(time)),
     make('span', { class: 'what' }, ...visibleText(`${by} `), ...what, ...visibleText(message ? ` (${message})` : '')),
     id ? tag(id) : '',
-    id ? button('Undo', `This undoes the command ${id}.`, { id, prefix: isWhole ? prefix : widest }) : '',
+    id ? button('Undo', `This undoes the command ${id}.`, command) : '',
     button('Roll back', `This reverts all recorded changes from ${moment(time)} on.`, { prefix, to }));
 };
 

@@ -54,6 +54,7 @@ _kvctl() {
         --since) return ;;
         --keep) return ;;
         --for) return ;;
+        --by) return ;;
         --to) return ;;
         --env) _kvctl_offer keys; return ;;
         --allow) return ;;
@@ -79,7 +80,6 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
-        --by) COMPREPLY=($(compgen -W 'key node token' -- "$cur")); return ;;
         --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
@@ -115,7 +115,7 @@ _kvctl() {
         'history enable') asks=keys words='--all --manual --keep --for --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history disable') asks=keys words='--all --manual --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history purge') asks=keys words='--prefix --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'undo') words='--prefix --plan --diff --show-secrets --skip-incomplete --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'undo') words='--prefix --by --plan --diff --show-secrets --skip-incomplete --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'rollback') asks=keys words='--prefix --to --plan --diff --show-secrets --skip-incomplete --recorded-times --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore delete --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -193,6 +193,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from history; and __fish_seen_subco
 complete -c kvctl -n '__fish_seen_subcommand_from history; and __fish_seen_subcommand_from purge' -l yes -d 'with --prefix: do not ask on a terminal'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and __fish_seen_subcommand_from purge' -l key-base64 -d 'KEY or PREFIX is base64-encoded'
 complete -c kvctl -n '__fish_seen_subcommand_from undo' -l prefix -x -a '(__kvctl_ask keys)' -d 'look only at the keys with this prefix'
+complete -c kvctl -n '__fish_seen_subcommand_from undo' -l by -x -d 'if several authors have used ID: the name of a token, or @operator'
 complete -c kvctl -n '__fish_seen_subcommand_from undo' -l plan -d 'only list the keys that would be written and deleted'
 complete -c kvctl -n '__fish_seen_subcommand_from undo' -l diff -d 'show the changed lines of the values even without a terminal'
 complete -c kvctl -n '__fish_seen_subcommand_from undo' -l show-secrets -d 'on a terminal, also show the values whose keys look like secrets'

@@ -46,6 +46,7 @@ _kvctl() {
         --since) return ;;
         --keep) return ;;
         --for) return ;;
+        --by) return ;;
         --to) return ;;
         --env) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --allow) return ;;
@@ -71,7 +72,6 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
-        --by) compadd -- key node token; return ;;
         --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
@@ -424,6 +424,7 @@ _kvctl() {
             ) ;;
         'undo') offers=(
             '--prefix:look only at the keys with this prefix'
+            '--by:if several authors have used ID\: the name of a token, or @operator'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'

@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>
 /// What may follow the operations of a Write or a Merge: u8 1 = purge, the author, and at feature level 4 u64 clock
-/// and u8 1 = unconfirmed.
+/// and u8 1 = unconfirmed. At feature level 6, u8 1 = <see cref="Recounts"/> may follow.
 /// It stays behind them when a fast write becomes detached, so a merged write keeps its author and its time.
 /// </summary>
 /// <param name="IsPurge">Whether the entry drops the history of the key that it checks.</param>
@@ -19,9 +19,13 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     /// <summary>Whether the node knew too few clocks since its start, so that the time is only its host's.</summary>
     public bool IsUnconfirmed { get; init; }
 
+    /// <summary>Whether the history may lower the count of the author's stamp: see <see cref="ExactStamp"/>.</summary>
+    public bool Recounts { get; init; }
+
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static KeyHistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
+        Recounts = node.Topology.Level.Number >= FeatureLevel.ExactStamps && author?.Stamp?.Keys > 1,
         ClockMs = node.Topology.Level.Number < FeatureLevel.HistoryClocks ? 0 : Math.Max(1, node.Clock.WallMs),
         IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.HistoryClocks
             && !(node.Clock.IsAgreed && node.Clock.IsKnown),
@@ -58,6 +62,7 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
         writer.Bool(IsPurge);
         Author.Encode(ref writer);
         EncodeClock(ref writer);
+        if (Recounts) writer.Bool(true);
         writer.Complete();
         var encoded = buffer.Written.ToArray();
         SpareBuffers.Return(buffer);
@@ -80,6 +85,7 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
         var reader = new WireReader(trailer);
         var isPurge = reader.ReadBool();
         var note = new KeyHistoryNote(Author.Decode(ref reader), isPurge).WithClockFrom(ref reader);
+        if (reader.Remaining > 0) note = note with { Recounts = reader.ReadBool() };
         reader.End();
         return note;
     }

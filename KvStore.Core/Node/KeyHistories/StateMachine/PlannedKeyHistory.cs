@@ -74,6 +74,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
     {
         var (before, note) = (_size, KeyHistoryNote.Of(operations));
+        if (note.Recounts) note = note with { Author = Recounted(note.Author, operations, entry.TimeMs) };
         for (var i = 0; i < _planned.Count; i++)
         {
             var planned = _planned[i];
@@ -136,12 +137,15 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         return planned;
     }
 
+    private Author Recounted(Author author, WriteOperations operations, long nowMs) => ExactStamp.Of(
+        author, operations,
+        key => Find(key) is { Written: not null } planned && ChangeOf(planned, nowMs, author) is null);
+
     private void Record(IRecordWriter store, in CommittedEntry entry, Planned planned, KeyHistoryNote note, uint number)
     {
         var (nowMs, policy) = (entry.TimeMs, planned.Policy!);
         var head = planned.IsPurged ? null : planned.History;
-        var wasLive = head is null or { IsManual: true } ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
-        if (ChangeOf(planned, wasLive, nowMs, note.Author) is not { } change)
+        if (ChangeOf(planned, nowMs, note.Author) is not { } change)
         {
             if (planned.NoticesTombstones && planned.Written is not null) CoverTombstone(store, entry, planned, number);
             return;
@@ -197,12 +201,15 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     }
 
     /// <summary>Returns null if the history sees no change.</summary>
-    private static RecordedChange? ChangeOf(Planned planned, bool wasLive, long nowMs, Author author)
+    private static RecordedChange? ChangeOf(Planned planned, long nowMs, Author author)
     {
         if (planned.IsPurged)
             return (planned.Baseline ?? new RecordedChange { Kind = default }) with { Kind = RecordedChangeKind.Purge, TimeMs = nowMs, By = author };
         if (planned.Written is not var (value, info)) return null;
         var isLive = !info.IsDead(nowMs) && info.Lease == 0;
+        var wasLive = planned.History is { IsManual: false } head
+            ? head.LiveUntilMs > nowMs
+            : planned.Baseline is not null;
         return !isLive && !wasLive ? null : new RecordedChange
         {
             Kind = isLive ? RecordedChangeKind.Put : RecordedChangeKind.Delete,

@@ -13,12 +13,19 @@ internal static class CommandTable
     public static string Text(List<RecordedCommand> commands, CtlStreams streams)
     {
         if (commands.Count == 0) return "The history has no manual command. Writes of programs are not listed here.\n";
-        var shown = streams.OutIsTerminal ? [.. commands.Take(TerminalRows)] : commands;
-        var timeText = KeyHistoryTable.TimeFormatOf(shown.Select(command => command.TimeMs), streams);
+        var shown = streams.OutIsTerminal
+            ? [.. CommandRow.Folded(commands).Take(TerminalRows)]
+            : commands.ConvertAll(command => new CommandRow(command));
+        var timeText = KeyHistoryTable.TimeFormatOf(shown.Select(row => row.Command.TimeMs), streams);
         var table = new TextTable("ID", "TIME", "BY", "CHANGE");
-        foreach (var command in shown)
-            table.Add(command.Stamp.Id, timeText(command.TimeMs), $"{command.By}", ChangeOf(command));
-        var more = shown.Count < commands.Count ? "Older commands appear with --prefix, or in a pipe.\n"
+        foreach (var row in shown)
+        {
+            var command = row.Command;
+            table.Add(command.Stamp.Id, timeText(command.TimeMs), $"{command.By}", ChangeOf(command) + row.Note);
+        }
+
+        var more = shown.Exists(row => row.Earlier > 0) ? "Repeated and older commands appear in a pipe.\n"
+            : shown.Count < commands.Count ? "Older commands appear with --prefix, or in a pipe.\n"
             : commands.Count == CommandList.MaxCount ? "Older commands appear with a longer --prefix.\n"
             : "";
         return $"{table}{more}{(streams.OutIsTerminal ? "'kvctl undo ID --plan' shows what an undo would change.\n" : "")}";

@@ -113,7 +113,6 @@ internal sealed class ManualHistoryTests
             ["operator (admin) from kvctl", "a program (not recorded)", "operator (admin) from kvctl"]);
         (await scene.RunAsync("get", "k", "--at", inGap)).Code.ShouldBe(5);
         (await scene.RunAsync("get", "k", "--at", afterGap)).Out.Trim().ShouldBe("program");
-        (await scene.RunAsync("rollback", "k", "--to", changes[2].GetProperty("version").GetString()!)).Code.ShouldBe(5);
         (await scene.RunAsync("rollback", "k")).Code.ShouldBe(0);
         scene.ValueOf("k").ShouldBe("program");
     }
