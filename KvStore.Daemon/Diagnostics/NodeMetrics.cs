@@ -30,6 +30,7 @@ public sealed class NodeMetrics : IDisposable
     private readonly Lock _exporting = new();
     private readonly Timer _advance;
     private Func<NodeSample> _readSample = () => NodeSample.None;
+    private long _accessRefusals;
     private RequestCounts _counted;
     private Traffic _traffic = Traffic.None;
     private StrongBox<OwnLatency> _latency = new();
@@ -57,8 +58,17 @@ public sealed class NodeMetrics : IDisposable
     /// <summary>The client traffic in the ten seconds before the last <see cref="Advance"/>.</summary>
     public Traffic Traffic => Volatile.Read(ref _traffic);
 
-    /// <summary>The client requests since the start.</summary>
-    public RequestCounts Counts => _requestDurations.Outcomes();
+    /// <summary>The client requests since the start. A refusal of a token counts as a failure.</summary>
+    public RequestCounts Counts
+    {
+        get
+        {
+            var served = _requestDurations.Outcomes();
+            return served with { Failures = served.Failures + (ulong)AccessRefusals };
+        }
+    }
+
+    internal long AccessRefusals => Volatile.Read(ref _accessRefusals);
 
     /// <summary>The latency of reads and of writes in the same ten seconds as <see cref="Traffic"/>.</summary>
     internal OwnLatency Latency => Volatile.Read(ref _latency).Value;
@@ -106,10 +116,12 @@ public sealed class NodeMetrics : IDisposable
 
     public void Dispose() => _advance.Dispose();
 
+    internal void CountAccessRefusal() => Interlocked.Increment(ref _accessRefusals);
+
     /// <summary>Sums up the traffic of the last ten seconds, and advances the latency windows.</summary>
     internal void Advance()
     {
-        var counted = _requestDurations.Outcomes();
+        var counted = Counts;
         var latencies = _readWindow.NewestQuantilesWith(_writeWindow, 0.5, 0.99);
         var (reads, writes) = (_readWindow.NewestQuantiles(0.5, 0.99), _writeWindow.NewestQuantiles(0.5, 0.99));
         Volatile.Write(ref _latency, new(new OwnLatency(Microseconds(reads[0]), Microseconds(reads[1]), Microseconds(writes[0]), Microseconds(writes[1]))));

@@ -48,9 +48,14 @@ internal sealed class RecentEvents
     }
 
     /// <summary>Returns the events, newest first.</summary>
-    public IReadOnlyList<ClusterEvent> Read()
+    /// <param name="others">Further events to sort in, oldest first.</param>
+    public IReadOnlyList<ClusterEvent> Read(params IEnumerable<ClusterEvent> others)
     {
-        lock (_gate) return [.. _operations.SelectMany(EventsOf).Concat(_events).Reverse().OrderByDescending(entry => entry.AtMs).Take(Capacity)];
+        lock (_gate)
+        {
+            var all = _operations.SelectMany(EventsOf).Concat(_events).Concat(others);
+            return [.. all.Reverse().OrderByDescending(entry => entry.AtMs).Take(Capacity)];
+        }
     }
 
     private static IEnumerable<ClusterEvent> EventsOf(ClusterOperation operation)

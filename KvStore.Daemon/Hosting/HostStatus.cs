@@ -31,6 +31,7 @@ internal static class HostStatus
             Backup = backup.Report,
             NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0),
             Expiries = host.Expiries.WarningsOn(config.NodeName, (long)host.TokenTimeMs),
+            RefusedTokens = host.RecentTokens.Refused(),
         };
     }
 }

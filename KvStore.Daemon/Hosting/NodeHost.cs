@@ -68,7 +68,6 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private HttpListeners? _listeners;
     private DataPortApi? _dataPortApi;
     private long _readyMs;
-    private long _accessRefusals;
     private long _framesReceived;
     private long _framesSent;
     private bool _disposed;
@@ -103,7 +102,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _silentMemberCheck = new SilentMemberCheck(Lifecycle, platform, _log);
         var scan = new BackupScan(config.SnapshotDirectory);
         Backups = new BackupMonitor(config.SnapshotDirectory, () => ScanBackups(scan), TimeProvider.System);
-        Overview = new OverviewSource(config, () => Node, _metrics, Backups, _clock);
+        RecentTokens = new RecentTokens(_clock);
+        Overview = new OverviewSource(config, () => Node, _metrics, Backups, RecentTokens, _clock);
         _secondTimer = WholeSeconds.Every(Tick);
     }
 
@@ -135,6 +135,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public ulong TimeMs => _time.NowMs;
 
     public ulong TokenTimeMs => TokenTime.Of(Node?.Coordinator.ThisNode.Clock is { OffsetMs: not null } clock ? clock.WallMs : null, TimeMs);
+
+    public RecentTokens RecentTokens { get; }
 
     public ExpiryMonitor Expiries { get; } = new();
 
@@ -282,11 +284,11 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public void NoteRefusal(string origin, string reason)
     {
-        Interlocked.Increment(ref _accessRefusals);
+        _metrics.CountAccessRefusal();
         _log.LogWarning("refused {Remote}: {Reason}", origin, reason);
     }
 
-    public long AccessRefusals => Volatile.Read(ref _accessRefusals);
+    public long AccessRefusals => _metrics.AccessRefusals;
 
     public void CountFrameReceived() => Interlocked.Increment(ref _framesReceived);
 
@@ -360,6 +362,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private void Tick()
     {
         Activity.Sampler.Tick();
+        RecentTokens.Follow(Cluster?.Topology);
         CheckExpiries();
         if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TokenTimeMs);
         Backups.Tick();
@@ -414,9 +417,17 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     private void ReplyTokens(in RequestFrame request, ClusterFile cluster)
     {
+        if (request.Body is [OwnTokenRequest.Tag])
+        {
+            var own = OwnTokenRequest.ReplyTo(request.Context.Principal?.Token, cluster.Topology.IsSecured);
+            request.Context.Reply(FrameType.TokensReply, own.Encode);
+            return;
+        }
+
         if (request.Body.Length > 0)
         {
-            request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "a Tokens request must have an empty body", isWrite: false));
+            request.Context.Reply(
+                ErrorReply.Refusal(KvError.InvalidRequest, "a Tokens request has an unknown body", isWrite: false));
             return;
         }
 

@@ -3,6 +3,7 @@ using KvStore.Core.Node;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
@@ -15,14 +16,16 @@ internal sealed class OverviewSource : IDisposable
     private readonly LastHour _lastHour;
     private readonly RecentEvents _events = new();
     private readonly BackupMonitor _backups;
+    private readonly RecentTokens _tokens;
     private readonly Timer _graphTimer;
     private readonly Timer _eventTimer;
 
     /// <param name="node">Returns null while the store is closed.</param>
     public OverviewSource(
-        KvdConfig config, Func<KvNode?> node, NodeMetrics metrics, BackupMonitor backups, IClock clock)
+        KvdConfig config, Func<KvNode?> node, NodeMetrics metrics, BackupMonitor backups, RecentTokens tokens,
+        IClock clock)
     {
-        (_config, _backups) = (config, backups);
+        (_config, _backups, _tokens) = (config, backups, tokens);
         _lastHour = new LastHour(clock);
         _graphTimer = new Timer(_ => _lastHour.Note(node()?.Health, metrics.Latency), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
         _eventTimer = WholeSeconds.Every(() => NoteEvents(node(), clock.WallMs));
@@ -34,7 +37,7 @@ internal sealed class OverviewSource : IDisposable
         return new OverviewDocument(_config.NodeName, blockedReason, health, samples, untilMs)
         {
             Latencies = latencies,
-            Events = _events.Read(),
+            Events = _events.Read(_tokens.Events()),
             SnapshotMs = _backups.Read().SnapshotMs,
         };
     }

@@ -40,7 +40,7 @@ internal static class Authorization
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
     {
         var role = RequestTypes.Find(type)?.Role;
-        if (role == AccessRole.Monitor) return null;
+        if (role == AccessRole.Monitor || (type == FrameType.Tokens && body is [OwnTokenRequest.Tag])) return null;
         var denial = role is { } needed && token.Allows(needed) ? DenialOf(token, type, body) : Denial.OfRequest;
         if (denial is null) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";

@@ -37,6 +37,8 @@ internal interface IListenerHost
     /// <summary>See <see cref="TokenTime"/>.</summary>
     ulong TokenTimeMs { get; }
 
+    RecentTokens RecentTokens { get; }
+
     ExpiryMonitor Expiries { get; }
 
     /// <summary>The keys with which this node answers TLS.</summary>

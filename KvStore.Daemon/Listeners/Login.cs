@@ -85,9 +85,10 @@ internal sealed class Login
     {
         failure = MissingToken(host);
         if (hash is null) return null;
+        host.RecentTokens.Follow(host.Cluster?.Topology);
         if (PrincipalOf(host.Cluster, default, hash, host.TokenTimeMs, origin) is { } principal)
             return new Login(host, principal, default, null, hash).UnlessLeaked(isPrivate, log, ref failure);
-        NoteIfExpired(host, hash);
+        NoteSecret(host, hash);
         return null;
     }
 
@@ -102,10 +103,10 @@ internal sealed class Login
         if (failure == LoginFailure.InvalidToken && secret.Length == AccessToken.SecretBytes && host.MayHaveStaleTokens)
             failure = LoginFailure.StaleTokens;
         var hash = AccessToken.HashOf(secret.Span);
+        host.RecentTokens.Follow(host.Cluster?.Topology);
         if (PrincipalOf(host.Cluster, secret.Span, hash, host.TokenTimeMs, origin) is not { } principal)
         {
-            NoteIfExpired(host, hash);
-            host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");
+            host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : NoteSecret(host, hash));
             return null;
         }
 
@@ -167,11 +168,20 @@ internal sealed class Login
         return null;
     }
 
-    /// <summary>Any stranger matches the token without a secret, so its refusals do not count.</summary>
-    private static void NoteIfExpired(IListenerHost host, byte[] hash)
+    /// <summary>Notes a refused secret for the status, and returns the reason for the log.</summary>
+    private static string NoteSecret(IListenerHost host, byte[] hash)
     {
         foreach (var token in host.Cluster?.Topology.Tokens ?? [])
-            if (token.Name != AccessToken.Anybody && token.Has(hash)) host.Expiries.NoteRefusal(token.Name);
+        {
+            // Any stranger matches the token without a secret, so its refusals do not count.
+            if (token.Name == AccessToken.Anybody || !token.Has(hash)) continue;
+            host.Expiries.NoteRefusal(token.Name);
+            return $"its token {token.Name} has expired";
+        }
+
+        return host.RecentTokens.NoteRefusal(hash) is { } name
+            ? $"its token {name} was revoked, or has another secret now"
+            : "its token is unknown, revoked or expired";
     }
 
     private static bool IsExpired(AccessToken token, ulong nowMs) => token.EndsMs != 0 && token.EndsMs <= nowMs;

@@ -13,6 +13,9 @@ internal enum ClusterEventKind
 
     /// <summary>Replicas were found corrupt, or were copied from a peer.</summary>
     Repair,
+
+    /// <summary>A token was created, changed or revoked.</summary>
+    Token,
 }
 
 /// <summary>An entry of the status page's list of recent events.</summary>

@@ -168,6 +168,7 @@ internal static class StatusDocument
                 + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.");
         if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return (0, upgrade);
         foreach (var problem in BackupProblem.Of(cluster)) yield return (0, $"{problem.What}. {problem.Advice}");
+        foreach (var refused in RefusedToken.Of(cluster)) yield return (0, $"{refused}. {RefusedToken.Advice}");
         if (cluster.Advice.Length > 0) yield return (int.MaxValue, cluster.Advice);
         foreach (var remark in MemberRemarks.Of(cluster)) yield return remark;
         if (Spread.UnlabelledOf(cluster.Topology) is { } lack) yield return (0, $"{lack.What}. {lack.Advice}");

@@ -204,6 +204,11 @@ public sealed partial record StatusReply
     /// <summary>The tokens in use and the certificates that expire soon, or have expired.</summary>
     internal IReadOnlyList<ExpiryWarning> Expiries { get; init; } = [];
 
+    internal const int MaxRefusedTokens = 16;
+
+    /// <summary>The tokens whose revoked or replaced secrets it has refused in the last minute.</summary>
+    internal IReadOnlyList<string> RefusedTokens { get; init; } = [];
+
     /// <summary>The bytes a second that it can take without a write stall. 0 means no limit.</summary>
     internal uint WriteRateLimit { get; init; }
 
@@ -270,6 +275,7 @@ public sealed partial record StatusReply
         writer.Bool(IsOverloaded);
         writer.List(Expiries, ExpiryWarning.Encode);
         writer.UInt32(WriteRateLimit);
+        writer.List(RefusedTokens, static (ref element, name) => element.String(name));
         writer.Complete();
     }
 
@@ -336,6 +342,7 @@ public sealed partial record StatusReply
             IsOverloaded = reader.ReadBool(),
             Expiries = reader.ReadList(ExpiryWarning.Decode, ExpiryWarning.MaxCount),
             WriteRateLimit = reader.ReadUInt32(),
+            RefusedTokens = reader.ReadList(static (ref element) => element.ReadString(), MaxRefusedTokens),
         };
     }
 }

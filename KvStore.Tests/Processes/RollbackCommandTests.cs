@@ -3,6 +3,7 @@ using System.Text.Json;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Daemon.Ctl.History;
 using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
@@ -71,8 +72,32 @@ internal sealed class RollbackCommandTests
 
         var authors = await _client.ScanHistoryAsync("bulk/").SelectMany(history => history.Changes.Select(change => change.By)).ToListAsync();
         authors.Count.ShouldBe(120);
-        authors.Select(author => author.Kind).Distinct().Order().ShouldBe([AuthorKind.LocalOperator, AuthorKind.RemoteOperator]);
+        authors.ShouldAllBe(author => author.Kind == AuthorKind.LocalOperator);
+        authors.CountBy(author => author.Host).Select(host => $"{host.Key} {host.Value}")
+            .ShouldBe(["n1 40", "n2 40", "n3 40"], ignoreOrder: true);
         authors.ShouldAllBe(author => author.Name.Length > 0);
+    }
+
+    [TestCase("one", "one/")]
+    [TestCase("two", "two/a two/b two/b/nested unrecorded/")]
+    public async Task An_undo_searches_the_prefixes_of_its_token(string name, string prefixes)
+    {
+        foreach (var prefix in (string[])[$"{name}/", "other/"]) _cluster.Done("history", "enable", prefix);
+        _cluster.Done("put", "other/k", "v");
+        var rights = prefixes.Split(' ').Select(prefix => $"--prefix={prefix}");
+        var token = _cluster.OutputOf(["token", "create", name, .. rights]);
+        string[] keys = [$"{name}/a", $"{name}/b/nested"];
+        foreach (var key in keys) await _client.PutAsync(key, "old");
+        Kvctl.Run(token, ["delete", .. keys]).ExitCode.ShouldBe(0);
+
+        var list = Kvctl.Run(token, "undo", "--json");
+        list.ExitCode.ShouldBe(0, list.ToString());
+        list.Out.ShouldNotContain("other/");
+        var undo = Kvctl.Run(token, "undo", list.Json.GetProperty("change_id").GetString()!);
+        undo.ExitCode.ShouldBe(0, undo.ToString());
+        foreach (var key in keys) _cluster.OutputOf("get", key, "--quorum").ShouldBe("old");
+        Kvctl.Run(token, UndoScene.UndoOf(undo.Out)).Out.ShouldContain("deleted: 2");
+        Kvctl.Run(token, "token", "list").ExitCode.ShouldBe(7);
     }
 
     [Test]
@@ -85,7 +110,7 @@ internal sealed class RollbackCommandTests
         [
             ["history", "show", "theirs/k"], ["history", "show", "--prefix", ""], ["history", "list"], ["get", "theirs/k", "--at", "1ms"],
             ["history", "enable", "mine/x"], ["history", "disable", "mine/"], ["history", "purge", "mine/k"], ["rollback", "theirs/k"],
-            ["undo"], ["undo", "0123456789ab", "--prefix", "theirs/"],
+            ["undo", "--prefix", "theirs/"], ["undo", "0123456789ab", "--prefix", "theirs/"],
         ];
         foreach (var words in refused) Kvctl.Run(token, words).ExitCode.ShouldBe(7, string.Join(' ', words));
         Kvctl.Run(token, "history", "list", "mine/").Out.ShouldNotContain("theirs");

@@ -10,6 +10,7 @@ using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Ring;
+using KvStore.Tests.Simulation;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
@@ -38,6 +39,8 @@ internal sealed class StubHost : IListenerHost
     public ulong TimeMs { get; set; }
 
     public ulong TokenTimeMs => TimeMs;
+
+    public RecentTokens RecentTokens { get; } = new(new SimClock(new SimWorld(seed: 1)));
 
     public ExpiryMonitor Expiries { get; } = new();
 

@@ -31,6 +31,7 @@ internal static class Diagnosis
             yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
         if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
         foreach (var finding in OfBackups(cluster, now)) yield return finding;
+        foreach (var refused in RefusedToken.Of(cluster)) yield return new(refused, RefusedToken.Advice);
         foreach (var expiry in cluster.Expiries) yield return new(expiry.What, expiry.Advice);
         foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
         foreach (var member in cluster.Members.Where(member => member.Findings.Contains(MemberHealth.SlowerDisk)))
