@@ -206,7 +206,10 @@ public static class Change
         var held = view.Held(topology);
 
         // Restored zones and teams bring their rules back, so replicas return where these rules need them.
-        var wanted = operation.Before is null ? Kept(topology, members, view) : Placed(topology, members, held, reunites: true);
+        // A node that stays after all may be the only one of its zone.
+        var wanted = operation.Before is null
+            ? Kept(topology, members, view, restoresZones: operation.Kind is OperationKind.Leave or OperationKind.Retire)
+            : Placed(topology, members, held, reunites: true);
         return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), view), ended, wanted.MovesFrom(held));
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;
@@ -68,12 +69,21 @@ internal static class Transition
     }
 
     /// <summary>The data stays where it is, except on members that take no replicas.</summary>
-    public static Placement Kept(Topology topology, ImmutableArray<ClusterMember> members, ClusterView view)
+    /// <param name="restoresZones">A partition also moves if it is in fewer zones than it could be.</param>
+    public static Placement Kept(
+        Topology topology, ImmutableArray<ClusterMember> members, ClusterView view, bool restoresZones = false)
     {
         var held = view.Held(topology);
-        var takers = members.Where(member => member.TakesReplicas).Select(member => member.Id).ToHashSet();
-        return Placed(topology, members, held)
-            .With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
+        var takers = members.Where(member => member.TakesReplicas).ToDictionary(member => member.Id);
+        restoresZones &= ZoneRules.Count(members);
+        return Placed(topology, members, held).With((partition, placed) =>
+        {
+            var holders = held.NodesOf(partition).ToArray();
+            var moves = !holders.All(takers.ContainsKey) || (restoresZones && ZonesOf(holders) < ZonesOf(placed));
+            return moves ? placed : holders;
+        });
+
+        int ZonesOf(NodeId[] nodes) => nodes.DistinctBy(node => takers[node].Zone).Count();
     }
 
     public static ClusterMember Named(Topology topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)

@@ -1,5 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
+using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Ring;
 using NUnit.Framework;
@@ -24,6 +25,21 @@ internal sealed class RebuildTests
         foreach (var node in (int[])[1, 2, 3]) scene.Cluster.Restart(node);
         scene.AwaitBalance();
         scene.Keys.Select(scene.ValueOf).ShouldAllBe(value => value == scene.Value);
+    }
+
+    [Test]
+    public void A_late_cancellation_leaves_no_zone_without_replicas([Values] bool isRebuild)
+    {
+        using var scene = new SiteScene("aaab", options: SimCluster.SmallOptions);
+        if (isRebuild) scene.Cluster.Crash(4);
+        scene.Pass(5);
+        var begun = scene.Change(isRebuild ? new ChangeRequest.Rebuild([]) : new ChangeRequest.Leave("sim4")).Operation!;
+        var moved = new ClusterView { NowMs = begun.StartedMs };
+        scene.Await(() => scene.Topology.Version >= begun.Id);
+
+        var cancelled = Change.Apply(scene.Topology, new ChangeRequest.Cancel(begun.Id), moved).Topology;
+
+        cancelled.Wanted.ReplicasOn(new NodeId(4)).ShouldBe(16);
     }
 
     [Test]
