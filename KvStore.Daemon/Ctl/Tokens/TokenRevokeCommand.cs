@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
-using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
@@ -14,7 +13,7 @@ internal sealed class TokenRevokeCommand : AdminCommand
 {
     private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal if clients are connected");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not warn on a terminal if clients are connected");
 
     public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")
     {
@@ -28,10 +27,10 @@ internal sealed class TokenRevokeCommand : AdminCommand
     {
         var name = parse.GetRequiredValue(_name);
         await using var client = await context.ConnectAsync();
-        if (Confirmation.CanAsk(context) && !parse.GetValue(_yes))
+        if (context.Streams.ErrorIsTerminal && !parse.GetValue(_yes))
         {
             var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
-            await Confirmation.WarnAsync(context, RiskOf(name, survey), asks: true);
+            if (RiskOf(name, survey) is { } risk) context.Say($"kvctl: {risk}");
         }
 
         ChangeReply reply;

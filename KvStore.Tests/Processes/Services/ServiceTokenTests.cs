@@ -59,12 +59,10 @@ internal sealed class ServiceTokenTests
             (ended.ExitCode, ended.Out).ShouldBe((7, "running\nstopped\n"), ended.Error);
     }
 
-    [TestCase("declined", "n\n", true, false)]
-    [TestCase("unanswered", "", true, false)]
-    [TestCase("confirmed", "y\n", true, true)]
-    [TestCase("forced --yes", "", false, true)]
-    [TestCase("scripted", null, false, true)]
-    public async Task Revoking_a_token_in_use_asks_on_a_terminal(string line, string? answer, bool asks, bool revokes)
+    [TestCase("unanswered", "", true)]
+    [TestCase("forced --yes", "", false)]
+    [TestCase("scripted", null, false)]
+    public async Task Revoking_a_token_in_use_only_warns_on_a_terminal(string line, string? answer, bool warns)
     {
         var name = line.Split(' ')[0];
         var options = KvClientOptions.Parse(_cluster.TokenFor(name));
@@ -73,14 +71,14 @@ internal sealed class ServiceTokenTests
         await using var client = await KvClient.ConnectAsync(
             options with { Endpoints = [_cluster["n3"].Endpoint], CoordinatorOnly = true });
         var run = await RevokeAsync(answer, line);
-        run.Error.Contains("[y/N]", StringComparison.Ordinal).ShouldBe(asks, run.Error);
-        if (asks) run.Error.ShouldContain($"the token {name} has 1 open connection.");
-        run.Code.ShouldBe(revokes ? 0 : 2, run.Error);
-        _cluster.OutputOf("token", "list").Contains($"{name}/", StringComparison.Ordinal).ShouldBe(!revokes);
+        run.Error.ShouldNotContain("[y/N]");
+        run.Error.Contains($"the token {name} has 1 open connection.", StringComparison.Ordinal).ShouldBe(warns);
+        run.Code.ShouldBe(0, run.Error);
+        _cluster.OutputOf("token", "list").ShouldNotContain($"{name}/");
     }
 
     [Test]
-    public async Task Revoking_an_unused_or_missing_token_does_not_ask()
+    public async Task Revoking_an_unused_or_missing_token_does_not_warn()
     {
         _cluster.TokenFor("unused");
         foreach (var line in (string[])["unused", "unused --if-present"])
