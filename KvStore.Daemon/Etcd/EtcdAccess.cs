@@ -78,8 +78,9 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         if (!isAllowed) throw Refusal(exchange.Connection, Login.MissingToken(host), EtcdException.PermissionDenied);
 
         // Read prefixes do not count for leases, because a revocation deletes keys.
-        if (!token.Covers(EtcdKeys.All, writes: true))
-            call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
+        if (token.Covers(EtcdKeys.All, writes: true)) return;
+        call.Token = token.Name;
+        call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
     }
 
     public static bool MayRead(EtcdExchange exchange, KeyRange keys) =>

@@ -78,7 +78,11 @@ public sealed partial class LayeringTests
     ];
 
     /// <summary>What other features may use: merges and etcd's writes are recorded, and etcd's leases are kvd's.</summary>
-    private static readonly string[] Exported = ["KeyHistoryNote", "KeyHistoryState", "Lease", "LeaseQuota", "LeaseRecords", "LeaseScan"];
+    private static readonly string[] Exported =
+    [
+        "KeyHistoryNote", "KeyHistoryState",
+        "Attacher", "Lease", "LeaseCaller", "LeaseQuota", "LeaseRecords", "LeaseScan", "ListedKey",
+    ];
 
     /// <summary>The top-level types of each namespace.</summary>
     private static readonly ILookup<string, string> TypesIn = SourceFiles.With(".cs")

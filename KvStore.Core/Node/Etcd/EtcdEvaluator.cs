@@ -26,7 +26,7 @@ internal static class EtcdEvaluator
     /// <exception cref="EtcdException">The call fails, and has no effect.</exception>
     public static CallResult Run(EtcdCall call, EtcdHistoryView history, CallInputs inputs)
     {
-        var leases = new LeaseCalls(history, call.Prefixes);
+        var leases = new LeaseCalls(history, call, inputs.TokenNamed);
         var transaction = new Transaction(new Keyspace(history, inputs.Check), leases, inputs.Counts);
         return call.RequestCase switch
         {
@@ -99,6 +99,9 @@ internal static class EtcdEvaluator
 internal readonly record struct CallInputs(Action<long> Check, long? LeaseRemainingMs = null, StatusResponse? Status = null)
 {
     public RangeCounts? Counts { get; init; }
+
+    /// <summary>Finds the owner of a lease. Only a caller with prefixes needs it.</summary>
+    public Func<string, AccessToken?>? TokenNamed { get; init; }
 
     /// <summary>Where a new history begins, if that is above 1. Null below feature level 3.</summary>
     public long? FirstRevision { get; init; }

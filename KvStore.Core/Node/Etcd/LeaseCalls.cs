@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
@@ -11,12 +10,16 @@ namespace KvStore.Core.Node.Etcd;
 /// The lease calls. An etcd lease is a lease of kvd whose name is the bare prefix, so these calls never reach one that a client of kvd has named. A token
 /// with prefixes may use a lease only if it has all the lease's keys.
 /// </summary>
-/// <param name="prefixes">Those of the caller's token. None allow all keys.</param>
-internal sealed class LeaseCalls(EtcdHistoryView history, IList<ByteString> prefixes)
+/// <remarks>
+/// A lease without a key of its owner is a session between two locks, or one that the owner has handed on. Only a token
+/// with all the owner's rights may revoke it. One that shares keys with the owner may attach those, and renew it.
+/// </remarks>
+internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<string, AccessToken?>? tokenNamed)
 {
     private static readonly byte[] s_name = EtcdKeys.Prefix.ToArray();
 
-    private readonly HashSet<long> _required = [];
+    /// <summary>The <see cref="ProtectedOwnerOf"/> of each lease that a put has named.</summary>
+    private readonly Dictionary<long, AccessToken?> _required = [];
 
     public CallResult Grant(LeaseGrantRequest grant)
     {
@@ -29,13 +32,16 @@ internal sealed class LeaseCalls(EtcdHistoryView history, IList<ByteString> pref
     }
 
     /// <exception cref="EtcdException">The lease does not exist, or belongs to other keys.</exception>
-    public void RequireForPut(long id)
+    public void RequireForPut(PutRequest put)
     {
-        if (id != 0 && _required.Add(id) && FindAllowed(id) is null) throw EtcdException.LeaseNotFound;
+        if (put.Lease == 0) return;
+        if (!_required.TryGetValue(put.Lease, out var owner))
+            _required[put.Lease] = owner = ProtectedOwnerOf(Require(put.Lease));
+        if (owner?.Covers(EtcdKeys.RangeOf(put.Key.Span), writes: true) == false) throw EtcdException.PermissionDenied;
     }
 
-    public CallResult Revoke(long id) => FindAllowed(id) is null
-        ? throw EtcdException.LeaseNotFound
+    public CallResult Revoke(long id) => ProtectedOwnerOf(Require(id)) is not null
+        ? throw EtcdException.PermissionDenied
         : new CallResult(header => new EmptyResponse { Header = header }) { Writes = [WriteOperation.Revoke(s_name, (ulong)id)] };
 
     /// <summary>A lease that is gone is no error here: its TTL is 0.</summary>
@@ -73,7 +79,8 @@ internal sealed class LeaseCalls(EtcdHistoryView history, IList<ByteString> pref
         if (history.ForLongWork() is { } view)
         {
             for (var leases = new LeaseScan(view.System); leases.MoveNext(); check(++read))
-                if (IsOfEtcd(leases.Current) && IsAllowed(leases.Current)) ids.Add(new LeaseId { ID = (long)leases.Current.Id });
+                if (IsOfEtcd(leases.Current) && IsListed(leases.Current))
+                    ids.Add(new LeaseId { ID = (long)leases.Current.Id });
         }
 
         return new CallResult(header => new LeaseLeasesResponse { Header = header, Leases = { ids } });
@@ -81,18 +88,47 @@ internal sealed class LeaseCalls(EtcdHistoryView history, IList<ByteString> pref
 
     private static bool IsOfEtcd(Lease lease) => lease.Name.AsSpan().SequenceEqual(s_name);
 
+    private Lease Require(long id) => FindAllowed(id) ?? throw EtcdException.LeaseNotFound;
+
     private Lease? FindAllowed(long id)
     {
         var lease = history.FindSystem(LeaseRecords.KeyOf((ulong)id)) is { } value ? LeaseRecords.LeaseIn((ulong)id, value, default) : null;
         return lease is null || !IsOfEtcd(lease) ? null : IsAllowed(lease) ? lease : throw EtcdException.PermissionDenied;
     }
 
+    /// <summary>Returns the prefixes of the etcd keys that a token allows.</summary>
+    private static IEnumerable<ReadOnlyMemory<byte>> EtcdPrefixesOf(AccessToken token) =>
+        token.Covers(s_name, writes: true) ? [s_name] : token.Prefixes.Where(prefix => prefix.Span.StartsWith(s_name));
+
+    private bool MayWrite(ReadOnlyMemory<byte> key) => call.Prefixes.Any(prefix => key.Span.StartsWith(prefix.Span));
+
     private bool IsAllowed(Lease lease) =>
-        prefixes.Count == 0 || !ListOf(lease).Exists(key => !prefixes.Any(prefix => key.AsSpan().StartsWith(prefix.Span)) && IsAttached(key, lease));
+        !HasForbiddenKey(lease) && (ProtectedOwnerOf(lease) is not { } owner || SharesKeysWith(owner));
 
-    private IEnumerable<byte[]> KeysOf(Lease lease) => ListOf(lease).Where(key => EtcdKeys.Contains(key) && IsAttached(key, lease));
+    private bool IsListed(Lease lease) => IsAllowed(lease) && (ProtectedOwnerOf(lease) is null || KeysOf(lease).Any());
 
-    private List<byte[]> ListOf(Lease lease)
+    /// <summary>A key that another token has attached does not lock the owner out.</summary>
+    private bool HasForbiddenKey(Lease lease) => call.Prefixes.Count > 0 && ListOf(lease).Exists(listed =>
+        (listed.By != Attacher.Other || lease.Owner != call.Token)
+        && !MayWrite(listed.Key) && IsAttached(listed.Key, lease));
+
+    private bool SharesKeysWith(AccessToken owner) =>
+        EtcdPrefixesOf(owner).Any(MayWrite)
+        || call.Prefixes.Any(prefix => prefix.Span.StartsWith(s_name) && owner.Covers(prefix.Span, writes: true));
+
+    /// <summary>Returns the owner if it has rights that the caller lacks, and no key on the lease. Else null.</summary>
+    private AccessToken? ProtectedOwnerOf(Lease lease)
+    {
+        if (lease.Owner == call.Token || tokenNamed?.Invoke(lease.Owner) is not { } owner) return null;
+        if (EtcdPrefixesOf(owner).All(MayWrite)) return null;
+        var hasKey = ListOf(lease).Exists(listed => listed.By != Attacher.Other && IsAttached(listed.Key, lease));
+        return hasKey ? null : owner;
+    }
+
+    private IEnumerable<byte[]> KeysOf(Lease lease) => ListOf(lease).Select(listed => listed.Key)
+        .Where(key => EtcdKeys.Contains(key) && (call.Prefixes.Count == 0 || MayWrite(key)) && IsAttached(key, lease));
+
+    private List<ListedKey> ListOf(Lease lease)
     {
         var first = LeaseRecords.KeysIn(history.FindSystem(LeaseRecords.ListKeyOf(lease.Id)));
         return !LeaseRecords.HasBuckets(first) ? first : history.ForLongWork() is { } view ? LeaseRecords.ListedKeys(view.System, lease.Id) : [];

@@ -158,7 +158,7 @@ internal sealed class Replica : IDisposable
         // No peer has confirmed our clock, so count on from the last timestamp.
         var ticks = write.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks();
 
-        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..^write.NoteBytes], Context.Clock.TtlBeginsMs(ticks));
+        WriteOperationView.MakeExpiriesAbsolute(write.Operations, Context.Clock.TtlBeginsMs(ticks));
         if (write.IsDetached)
         {
             Detached.Take(write, ticks);

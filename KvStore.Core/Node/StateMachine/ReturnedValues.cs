@@ -16,6 +16,7 @@ public enum OperationFailure : byte
     ExpiryInHistory = 7,
     BelowMin = 8,
     AboveMax = 9,
+    LeaseDenied = 10,
 }
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>

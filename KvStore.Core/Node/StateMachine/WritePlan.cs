@@ -31,6 +31,7 @@ internal sealed class WritePlan
     private PlannedLease? _lease;
     private (int Position, OperationFailure Reason)? _failure;
     private int _previousBytes;
+    private LeaseCaller? _caller;
 
     private WritePlan(PlannedRecords records, bool isFast) => (_records, _isFast) = (records, isFast);
 
@@ -61,6 +62,7 @@ internal sealed class WritePlan
         policies = KeyHistoryNote.PoliciesFor(EntryOperations.Of(payload), policies);
         var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
         plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
+        plan._caller = LeaseCaller.In(EntryOperations.Of(payload).Trailer);
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
         {
@@ -135,7 +137,7 @@ internal sealed class WritePlan
     private PlannedLease LeaseOf(ulong id)
     {
         if (_leases.Find(lease => lease.Id == id) is { } known) return known;
-        _leases.Add(new PlannedLease(_records, id));
+        _leases.Add(new PlannedLease(_records, id, _caller));
         return _leases[^1];
     }
 

@@ -2,6 +2,7 @@ using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Leases.Replicas;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
@@ -184,6 +185,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
             Check, call.LeaseTimeToLive is { } lease ? replica.Leases.RemainingMs((ulong)lease.ID) : null, call.Status is null ? null : StatusOf(replica))
         {
             Counts = Coordinator.RangeCounts,
+            TokenNamed = call.Prefixes.Count == 0 ? null : TokenNamed,
             FirstRevision = topology.Level.Number < FeatureLevel.Retention ? null : topology.Restore.FirstEtcdRevision,
         };
         if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
@@ -335,7 +337,13 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         var hasHistory = !policies.IsEmpty && Array.Exists(
             result.Writes, operation => operation.Kind == WriteOperationView.DeleteRange || policies.Find(operation.Key.Span) is not null);
         var note = hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
-        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
+
+        // LeaseCalls has checked the prefixes. The entry needs only the name, to mark the keys that it attaches.
+        var marksKeys = call.Token != "" && HasLeaseRights
+            && Array.Exists(result.Writes, operation => operation is { Kind: WriteKind.Put, Lease: not 0 });
+        var caller = marksKeys ? new LeaseCaller(call.Token, []).Encode() : [];
+        var write = PendingWrite.Of(
+            result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note, caller);
         write.Latch = latch;
         return TryPost(Shard, write);
     }

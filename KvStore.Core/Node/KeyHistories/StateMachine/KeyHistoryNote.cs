@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
@@ -32,11 +33,12 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     };
 
     public static KeyHistoryNote Of(WriteOperations operations) =>
-        operations.Trailer is { IsEmpty: false } trailer ? Decode(trailer) : new KeyHistoryNote(Author.Unknown);
+        LeaseCaller.Behind(operations.Trailer) is { IsEmpty: false } note ? Decode(note) : new(Author.Unknown);
 
-    /// <summary>Whether the manual policy applies to a write, as it does to every purge. It allocates nothing.</summary>
+    /// <summary>Whether the manual policy applies to a write, as it does to every purge.</summary>
     public static bool IsManual(WriteOperations operations) =>
-        operations.Trailer is [var isPurge, var author, ..] && (isPurge != 0 || (author & Author.ManualFlag) != 0);
+        LeaseCaller.Behind(operations.Trailer) is [var isPurge, var author, ..]
+        && (isPurge != 0 || (author & Author.ManualFlag) != 0);
 
     /// <summary>Returns the policies that apply to a write.</summary>
     public static HistoryPolicies PoliciesFor(WriteOperations operations, HistoryPolicies all) =>
@@ -46,7 +48,7 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     {
         try
         {
-            if (!trailer.IsEmpty) Decode(trailer);
+            if (LeaseCaller.Behind(trailer) is { IsEmpty: false } note) Decode(note);
             return true;
         }
         catch (WireException)

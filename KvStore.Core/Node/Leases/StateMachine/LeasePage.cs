@@ -37,10 +37,10 @@ internal static class LeasePage
     }
 
     /// <param name="keys">The lease's list, which may name keys that have left it.</param>
-    private static LeaseInfo Describe(Lease lease, List<byte[]> keys, in ReadView records)
+    private static LeaseInfo Describe(Lease lease, List<ListedKey> keys, in ReadView records)
     {
         ushort attached = 0;
-        foreach (var key in keys)
+        foreach (var (key, _) in keys)
             if (records.TryGet(key, includeOverlay: false, out var header) && header.Lease == lease.Id) attached++;
         var info = new LeaseInfo { Id = lease.Id, Name = lease.Name, TtlMs = (ulong)lease.TtlMs, Keys = attached, Owner = lease.Owner };
         return records.TryGet(lease.Name, includeOverlay: false, out var named, out var value) && named.Lease == lease.Id

@@ -15,6 +15,18 @@ internal sealed record Lease(ulong Id, byte[] Name, long TtlMs, Primitives.Versi
     public string Owner { get; init; } = "";
 }
 
+/// <summary>Who has attached a key to a lease.</summary>
+internal enum Attacher
+{
+    /// <summary>The entry has named no <see cref="LeaseCaller"/>.</summary>
+    Unknown = 0,
+    Owner = 1,
+    Other = 2,
+}
+
+/// <summary>A key in a list of a lease.</summary>
+internal readonly record struct ListedKey(byte[] Key, Attacher By = Attacher.Unknown);
+
 /// <summary>An entry has granted, renewed or revoked a lease.</summary>
 /// <param name="Lease">Null if it is gone.</param>
 internal sealed record LeaseChange(ulong Id, Lease? Lease);
@@ -22,7 +34,9 @@ internal sealed record LeaseChange(ulong Id, Lease? Lease);
 /// <summary>
 /// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u56), the owner with its length (u8),
 /// and the name. 'a' and the id lists the attached keys, each with
-/// its length (u16). The list may name keys that have left, so that a plain write need not read it. A record's header says whether it is still attached.
+/// its length (14 bits of a u16, below the <see cref="Attacher"/>).
+/// The list may name keys that have left, so that a plain write need not read it.
+/// A record's header says whether it is still attached.
 /// </summary>
 /// <remarks>
 /// Each attachment rewrites its list. So at feature level 3, a lease with many etcd keys has further lists, the buckets, and the
@@ -35,6 +49,7 @@ internal static class LeaseRecords
     private const byte LeasePrefix = (byte)'l';
     private const byte KeysPrefix = (byte)'a';
     private const int TtlBytes = 7;
+    private const int LengthBits = 14;
 
     public static byte[] KeyOf(ulong id) => KeyOf(LeasePrefix, id);
 
@@ -42,10 +57,10 @@ internal static class LeaseRecords
 
     public static byte[] BucketKeyOf(ulong id, int bucket) => [.. ListKeyOf(id), (byte)bucket];
 
-    public static bool HasBuckets(List<byte[]> first) => first is [.., []];
+    public static bool HasBuckets(List<ListedKey> first) => first is [.., { Key: [] }];
 
     /// <summary>Returns the keys of all lists of a lease, each once. Blocks on the disk.</summary>
-    public static List<byte[]> ListedKeys(in ReadView system, ulong id)
+    public static List<ListedKey> ListedKeys(in ReadView system, ulong id)
     {
         var keys = KeysAt(system, ListKeyOf(id));
         if (!HasBuckets(keys)) return keys;
@@ -91,19 +106,31 @@ internal static class LeaseRecords
         return operations.Written;
     }
 
-    public static byte[] ValueOf(List<byte[]> keys)
+    public static byte[] ValueOf(List<ListedKey> keys)
     {
         var buffer = new ByteBuffer();
         var writer = new WireWriter(buffer);
-        foreach (var key in keys) writer.Bytes16(key);
+        foreach (var (key, by) in keys)
+        {
+            writer.UInt16((ushort)(key.Length | ((int)by << LengthBits)));
+            writer.Bytes(key);
+        }
+
         writer.Complete();
         return buffer.Written.ToArray();
     }
 
-    public static List<byte[]> KeysIn(ReadOnlySpan<byte> value)
+    public static List<ListedKey> KeysIn(ReadOnlySpan<byte> value)
     {
-        var keys = new List<byte[]>();
-        for (var reader = new WireReader(value); reader.Remaining > 0;) keys.Add(reader.ReadBytes16().ToArray());
+        var keys = new List<ListedKey>();
+        while (!value.IsEmpty)
+        {
+            var head = BinaryPrimitives.ReadUInt16LittleEndian(value);
+            var end = sizeof(ushort) + (head & ((1 << LengthBits) - 1));
+            keys.Add(new ListedKey(value[sizeof(ushort)..end].ToArray(), (Attacher)(head >> LengthBits)));
+            value = value[end..];
+        }
+
         return keys;
     }
 
@@ -118,7 +145,7 @@ internal static class LeaseRecords
 
     public static RecordIterator Scan(ReadView system, ulong from) => system.Scan(KeyOf(from), [LeasePrefix + 1], includeOverlay: false);
 
-    private static List<byte[]> KeysAt(in ReadView system, byte[] key) =>
+    private static List<ListedKey> KeysAt(in ReadView system, byte[] key) =>
         KeysIn(system.TryGet(key, includeOverlay: false, out var list, out var value) && !list.IsTombstone ? value : default);
 
     private static byte[] KeyOf(byte prefix, ulong id)

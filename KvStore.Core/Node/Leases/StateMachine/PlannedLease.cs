@@ -20,14 +20,16 @@ internal sealed class PlannedLease
 
     private readonly PlannedRecords _records;
     private readonly ulong _id;
-    private readonly Dictionary<int, List<byte[]>> _lists = [];
+    private readonly LeaseCaller? _caller;
+    private readonly Dictionary<int, List<ListedKey>> _lists = [];
     private readonly SortedSet<int> _changed = [];
     private Lease? _lease;
     private bool _isLeaseChanged;
 
-    public PlannedLease(PlannedRecords records, ulong id)
+    /// <param name="caller">Null if the entry names none. Then everything is allowed.</param>
+    public PlannedLease(PlannedRecords records, ulong id, LeaseCaller? caller)
     {
-        (_records, _id) = (records, id);
+        (_records, _id, _caller) = (records, id, caller);
         if (records.FindSystem(LeaseRecords.KeyOf(id)) is not { } stored) return;
         Before = stored.Revision;
         _lease = LeaseRecords.LeaseIn(id, stored.Value, stored.Revision.Version);
@@ -37,6 +39,9 @@ internal sealed class PlannedLease
 
     /// <summary>The revision of the lease before the entry. None if there was no lease.</summary>
     public Revision Before { get; }
+
+    private Attacher CallerKind =>
+        _caller is null ? Attacher.Unknown : _caller.Token == _lease!.Owner ? Attacher.Owner : Attacher.Other;
 
     public OperationFailure? Grant(byte[] name, long ttlMs, string owner)
     {
@@ -49,6 +54,7 @@ internal sealed class PlannedLease
     public OperationFailure? Renew(ReadOnlySpan<byte> name)
     {
         if (_lease is null || !name.SequenceEqual(_lease.Name)) return OperationFailure.LeaseGone;
+        if (HasForbiddenKey()) return OperationFailure.LeaseDenied;
         _isLeaseChanged = true;
         return null;
     }
@@ -58,10 +64,10 @@ internal sealed class PlannedLease
         if (Renew(operation.Key) is { } failure) return failure;
         if (!WriteEntry.Holds(operation, !Before.IsNone, Before)) return OperationFailure.Condition;
         var listed = new List<byte[]>();
-        for (var (place, end) = (First, LeaseRecords.HasBuckets(ListAt(First)) ? LeaseRecords.Buckets : 0); place < end; place++)
+        foreach (var place in Places())
         {
             if (ListAt(place).Count > 0) _changed.Add(place);
-            listed.AddRange(ListAt(place).Where(key => key.Length > 0));
+            listed.AddRange(ListAt(place).Select(one => one.Key).Where(key => key.Length > 0));
             ListAt(place).Clear();
         }
 
@@ -73,19 +79,20 @@ internal sealed class PlannedLease
     public OperationFailure? Attach(byte[] key)
     {
         if (_lease is null) return OperationFailure.LeaseGone;
+        if (!MayAttach(_lease)) return OperationFailure.LeaseDenied;
         var first = ListAt(First);
-        if (Lists(first, key)) return null;
+        if (TryUpdate(First, key)) return null;
         if (!LeaseRecords.HasBuckets(first))
         {
             var mayHaveBuckets = _records.EtcdHistory.IsAtLevel3(key);
             if (TryAdd(First, key, mayHaveBuckets ? KeysBeforeBuckets : Limits.LeaseKeys)) return null;
             if (!mayHaveBuckets) return OperationFailure.LeaseFull;
-            first.Add([]);
+            first.Add(new ListedKey([]));
             _changed.Add(First);
         }
 
         var bucket = (int)(StableHash.Of(key) % LeaseRecords.Buckets);
-        return Lists(ListAt(bucket), key) || TryAdd(bucket, key, KeysPerBucket) ? null : OperationFailure.LeaseFull;
+        return TryUpdate(bucket, key) || TryAdd(bucket, key, KeysPerBucket) ? null : OperationFailure.LeaseFull;
     }
 
     /// <summary>Writes the system records. Returns null if only keys were attached.</summary>
@@ -100,11 +107,38 @@ internal sealed class PlannedLease
     private static void Put(PartitionStore store, Revision entry, byte[] key, byte[]? value) =>
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, 0, IsTombstone: value is null));
 
-    private static bool Lists(List<byte[]> keys, byte[] key) => keys.Exists(listed => listed.AsSpan().SequenceEqual(key));
+    /// <summary>
+    /// Whether a renewal or a revocation would reach a key that the caller may not write. For the owner, only the keys
+    /// that it has attached count. Otherwise another token could lock it out with one put.
+    /// </summary>
+    private bool HasForbiddenKey() => _caller is { Prefixes.Count: > 0 } && Listed().Any(listed =>
+        (CallerKind != Attacher.Owner || listed.By == Attacher.Owner)
+        && !_caller.MayWrite(listed.Key) && IsAttached(listed.Key));
+
+    /// <summary>The last case is the rule of the etcd listener, whose leases have no name of their own.</summary>
+    private bool MayAttach(Lease lease) => CallerKind != Attacher.Other || _caller!.MayWrite(lease.Name)
+        || (!HasForbiddenKey() && Listed().Any(listed => listed.By != Attacher.Other && IsAttached(listed.Key)));
+
+    private IEnumerable<int> Places() =>
+        Enumerable.Range(First, LeaseRecords.HasBuckets(ListAt(First)) ? 1 + LeaseRecords.Buckets : 1);
+
+    private IEnumerable<ListedKey> Listed() => Places().SelectMany(ListAt).Where(listed => listed.Key.Length > 0);
+
+    /// <summary>Returns false if the list lacks the key. A key stays the owner's if another token puts it.</summary>
+    private bool TryUpdate(int place, byte[] key)
+    {
+        var keys = ListAt(place);
+        var at = keys.FindIndex(listed => listed.Key.AsSpan().SequenceEqual(key));
+        if (at < 0) return false;
+        if (keys[at].By == CallerKind || (CallerKind != Attacher.Owner && IsAttached(key))) return true;
+        keys[at] = new ListedKey(key, CallerKind);
+        _changed.Add(place);
+        return true;
+    }
 
     private byte[] KeyOf(int place) => place == First ? LeaseRecords.ListKeyOf(_id) : LeaseRecords.BucketKeyOf(_id, place);
 
-    private List<byte[]> ListAt(int place) =>
+    private List<ListedKey> ListAt(int place) =>
         _lists.TryGetValue(place, out var keys) ? keys : _lists[place] = LeaseRecords.KeysIn(_records.FindSystem(KeyOf(place))?.Value);
 
     private bool IsAttached(byte[] key) => _records.Find(key, maxValueBytes: 0)?.Lease == _id;
@@ -112,12 +146,13 @@ internal sealed class PlannedLease
     private bool TryAdd(int place, byte[] key, int maxKeys)
     {
         var keys = ListAt(place);
-        if (!HasRoom()) keys.RemoveAll(listed => !IsAttached(listed));
+        if (!HasRoom()) keys.RemoveAll(listed => !IsAttached(listed.Key));
         if (!HasRoom()) return false;
-        keys.Add(key);
+        keys.Add(new ListedKey(key, CallerKind));
         _changed.Add(place);
         return true;
 
-        bool HasRoom() => keys.Count < maxKeys && keys.Sum(listed => listed.Length) + key.Length <= Limits.LeaseKeyBytes;
+        bool HasRoom() =>
+            keys.Count < maxKeys && keys.Sum(listed => listed.Key.Length) + key.Length <= Limits.LeaseKeyBytes;
     }
 }

@@ -153,6 +153,11 @@ public sealed class PendingWrite
     /// <summary>The size of the <see cref="KeyHistoryNote"/> at the end of the entry, or 0.</summary>
     internal int NoteBytes { get; init; }
 
+    /// <summary>The size of the <see cref="LeaseCaller"/> before the note, or 0.</summary>
+    internal int CallerBytes { get; init; }
+
+    internal Span<byte> Operations => Payload[EntryOperations.StartOf(Payload)..^(CallerBytes + NoteBytes)];
+
     /// <summary>When the leader gave it to the log (ns since boot).</summary>
     public long LoggedNs { get; internal set; }
 
@@ -189,15 +194,17 @@ public sealed class PendingWrite
     /// <summary>Creates a strong write that this node makes itself.</summary>
     /// <param name="owner">The owner of the leases that it grants.</param>
     /// <param name="note">An encoded <see cref="KeyHistoryNote"/>, or nothing.</param>
+    /// <param name="caller">An encoded <see cref="LeaseCaller"/>, or nothing.</param>
     internal static PendingWrite Of(
         ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion,
-        string owner = "", ReadOnlySpan<byte> note = default)
+        string owner = "", ReadOnlySpan<byte> note = default, ReadOnlySpan<byte> caller = default)
     {
         var request = SpareBuffers.Rent();
         WriteRequest.Encode(request, WriteMode.Strong, operations);
         var encoded = LeaseRecords.WithOwner(WriteRequestView.Decode(request.Written), owner);
-        var write = new PendingWrite(EntryOperations.Start + encoded.Length + note.Length)
+        var write = new PendingWrite(EntryOperations.Start + encoded.Length + caller.Length + note.Length)
         {
+            CallerBytes = caller.Length,
             NoteBytes = note.Length,
             Partition = partition,
             Fast = false,
@@ -208,6 +215,7 @@ public sealed class PendingWrite
         };
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], (ushort)operations.Length);
         encoded.CopyTo(write.Payload[EntryOperations.Start..]);
+        caller.CopyTo(write.Payload[^(caller.Length + note.Length)..]);
         note.CopyTo(write.Payload[^note.Length..]);
         SpareBuffers.Return(request);
         return write;

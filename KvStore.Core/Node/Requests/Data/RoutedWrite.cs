@@ -25,6 +25,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     private readonly bool _isRenewal = IsRenewal(view);
     private readonly bool _hasHistory = HasHistory(coordinator, view, context.Author);
     private readonly bool _hasGrant = HasGrant(view);
+    private readonly bool _usesLease = UsesLease(view);
     private bool _isDetached;
 
     public override RequestKind Kind { get; } = view.Count > 1 ? RequestKind.Batch : view.First.Kind == WriteKind.Delete ? RequestKind.Delete : RequestKind.Put;
@@ -36,7 +37,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     /// <summary>The primary holds a renewal on purpose, so its latency would make a healthy cluster look slow in the log and the metrics.</summary>
     protected override bool IsObserved => !_isRenewal;
 
-    protected override bool NeedsAuthor => _hasGrant || _hasHistory;
+    protected override bool NeedsAuthor => _usesLease || _hasHistory;
 
     /// <summary>
     /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
@@ -77,6 +78,9 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         var (code, message) = end.Failure switch
         {
             OperationFailure.LeaseGone => (KvError.LeaseGone, "the lease has expired or was revoked, or it lies in another partition or has another name"),
+            OperationFailure.LeaseDenied => (KvError.Unauthorized,
+                "permission denied: the token may not write the name of this lease, or one of its keys. "
+                + "Grant another lease, or give the token the right with 'sudo kvctl token update --add-prefix'"),
             OperationFailure.LeaseExists => (KvError.ConditionFailed, "a lease with this id exists"),
             OperationFailure.LeaseFull => (KvError.TooLarge,
                 $"a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
@@ -98,12 +102,19 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
     {
+        if (EncodedCaller() is not { } caller)
+        {
+            EndWithError(KvError.Unavailable, "the primary does not know the token, which is new or was revoked");
+            return true;
+        }
+
         var view = WriteRequestView.Decode(body);
         var encoded = LeaseRecords.WithOwner(view, _hasGrant ? Author?.TokenName ?? "" : "");
         var note = _hasHistory ? KeyHistoryNote.At(Coordinator.ThisNode, Author).Encode() : [];
         var start = EntryOperations.Start + EntryId.SizeFor(view.RequestId);
-        var write = new PendingWrite(start + encoded.Length + note.Length)
+        var write = new PendingWrite(start + encoded.Length + caller.Length + note.Length)
         {
+            CallerBytes = caller.Length,
             NoteBytes = note.Length,
             Partition = Partition,
             Fast = _mode == WriteMode.Fast,
@@ -115,6 +126,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         if (HasId) new EntryId(view.RequestId, StableHash.Of(view.Operations)).Write(write.Payload);
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[(start - sizeof(ushort))..], (ushort)_operations);
         encoded.CopyTo(write.Payload[start..]);
+        caller.CopyTo(write.Payload[^(caller.Length + note.Length)..]);
         note.CopyTo(write.Payload[^note.Length..]);
         return TryPost(shard, write);
     }
@@ -138,6 +150,15 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         if (end.Results is { } results) WriteReply.Encode(buffer, _mode, Spread(result, results));
         else WriteReply.Encode(buffer, result, _operations);
         End(new Answer(FrameType.WriteReply, buffer.Written), KvError.None, Outcome.Applied);
+    }
+
+    /// <summary>Returns no bytes if the entry needs no caller, and null if this node does not know its token.</summary>
+    private byte[]? EncodedCaller()
+    {
+        if (!_usesLease || !HasLeaseRights) return [];
+        var name = Author?.TokenName ?? "";
+        var prefixes = name == "" ? [] : TokenNamed(name)?.Prefixes;
+        return prefixes is null ? null : new LeaseCaller(name, prefixes).Encode();
     }
 
     /// <summary>Names a failed condition and its key. A query for the outcome of another write has none.</summary>
@@ -166,6 +187,13 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     {
         foreach (var operation in view)
             if (operation.Kind == WriteKind.Grant) return true;
+        return false;
+    }
+
+    private static bool UsesLease(in WriteRequestView view)
+    {
+        foreach (var operation in view)
+            if (operation.Lease != 0) return true;
         return false;
     }
 

@@ -12,6 +12,10 @@ namespace KvStore.Core.Node.Requests.Routing;
 internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
     : RoutedRequest(coordinator, context, type, body, partition), IWriteCompletion
 {
+    /// <summary>Whether an entry that uses a lease names its caller.</summary>
+    protected bool HasLeaseRights =>
+        Coordinator.ThisNode.Topology is { IsSecured: true, Level.Number: >= FeatureLevel.LeaseRights };
+
     private string NodeName => Coordinator.ThisNode.Member.Name;
 
     /// <summary>Called on the shard's thread, so a failure must not escape.</summary>
@@ -41,6 +45,9 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
         write.Release();
         return false;
     }
+
+    protected AccessToken? TokenNamed(string name) =>
+        Coordinator.ThisNode.Topology.Tokens?.FirstOrDefault(token => token.Name == name);
 
     protected abstract void OnApplied(in WriteEnd end);
 
