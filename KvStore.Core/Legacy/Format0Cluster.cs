@@ -87,7 +87,8 @@ public sealed class Format0Cluster : IDisposable
             && (other.ClusterId != topology.ClusterId || !other.Members.SequenceEqual(topology.Members))) is { } foreign)
         {
             throw new WrongDirectoriesException(
-                $"'{first.Directory}' ({topology.ClusterId:x32}) and '{foreign.Directory}' ({foreign.Topology!.ClusterId:x32}) belong to different clusters. "
+                $"'{first.Directory}' (cluster {topology.ClusterId:x32}) and "
+                + $"'{foreign.Directory}' (cluster {foreign.Topology!.ClusterId:x32}) belong to different clusters. "
                 + "Convert each cluster by itself");
         }
 

@@ -8,6 +8,7 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Commands;
 
@@ -39,6 +40,7 @@ internal static class DaemonCommands
 
     public static int Run(string[] args)
     {
+        Console.SetError(new MaskingWriter(Console.Error));
         var root = Tree();
         var parsed = root.Parse(OptionValues.Bind(root, args, out var misused), new ParserConfiguration { ResponseFileTokenReplacer = null });
         if (misused is not null) return Refuse(misused, parsed);

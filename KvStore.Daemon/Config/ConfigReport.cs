@@ -1,4 +1,5 @@
 using System.Net;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Config;
 
@@ -7,7 +8,8 @@ public static class ConfigReport
 {
     public static void Write(TextWriter output, KvdConfig config)
     {
-        var rows = config.Values.Select(v => (v.Setting.Key, Text: Effective(config, v), v.Origin)).ToList();
+        var rows = config.Values.Select(v => (v.Setting.Key, Text: SecretMask.Hide(Effective(config, v)), v.Origin))
+            .ToList();
         var keyWidth = rows.Max(r => r.Key.Length);
         var textWidth = rows.Max(r => r.Text.Length);
         foreach (var (key, text, origin) in rows) output.WriteLine($"{key.PadRight(keyWidth)} = {text.PadRight(textWidth)}  {origin}");

@@ -7,6 +7,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -46,6 +47,7 @@ internal static class CtlMain
     /// <param name="prepare">Is called before the command runs.</param>
     private static async Task<int> RunAsync(string[] words, CtlStreams streams, Action<CtlCommand> prepare, CancellationToken interrupted)
     {
+        streams = streams with { Error = new MaskingWriter(streams.Error) };
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
         if (words is []) return Print(streams, HelpText.Overview(tree.Root, CommandTree.Everyday));

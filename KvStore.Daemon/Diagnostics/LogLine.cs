@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
@@ -25,6 +26,6 @@ internal sealed class LogLine(bool forJournal) : ConsoleFormatter(FormatterName)
             _ => (7, ""),
         };
         output.Write(forJournal ? $"<{priority}>" : string.Create(CultureInfo.InvariantCulture, $"{DateTime.UtcNow:HH:mm:ss.fff}Z {word}"));
-        output.WriteLine(message.ReplaceLineEndings(" "));
+        output.WriteLine(SecretMask.Hide(message).ReplaceLineEndings(" "));
     }
 }

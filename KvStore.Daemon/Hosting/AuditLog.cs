@@ -39,9 +39,9 @@ internal static class AuditLog
 
     private static string? ActionOf(ChangeRequest change) => change switch
     {
-        ChangeRequest.Admit admit => $"create or change the token {Text(admit.Token.Name)}",
-        ChangeRequest.UpdateToken update => $"change the rights of the token {Text(update.Seen.Name)}",
-        ChangeRequest.Revoke revoke => $"revoke the token {Text(revoke.Token)}",
+        ChangeRequest.Admit admit => $"create or change the token {NameOf(admit.Token.Name)}",
+        ChangeRequest.UpdateToken update => $"change the rights of the token {NameOf(update.Seen.Name)}",
+        ChangeRequest.Revoke revoke => $"revoke the token {NameOf(revoke.Token)}",
         ChangeRequest.EnableHistory enable => $"enable or change the history of {KeysOf(enable.Prefix)}",
         ChangeRequest.DisableHistory disable => $"disable the history of {KeysOf(disable.Prefix)}",
         ChangeRequest.MarkRestore mark => mark.IsRunning ? "begin a restore" : "finish the restore",
@@ -58,6 +58,9 @@ internal static class AuditLog
     };
 
     private static string KeysOf(ReadOnlyMemory<byte> prefix) => prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix.Span)}'";
+
+    private static string NameOf(string token) =>
+        AccessToken.FaultOfName(token) is null ? token : "with an invalid name";
 
     private static string Text(string name) => KeyText.Display(System.Text.Encoding.UTF8.GetBytes(name));
 }

@@ -20,12 +20,12 @@ internal static class ErrorDocument
         else document.Bytes("key", key);
         document
             .Text("error", error.Code.Name())
-            .Text("message", error.Message)
+            .Text("message", SecretMask.Hide(error.Message))
             .Text("outcome", OutcomeText(error))
             .Text("requested", requested)
             .Flag("retryable", error.Retryable)
             .List("missing", error.Missing.Select(missing => (names[missing.Node], missing.Reason)), s_missing.Write)
-            .Optional("advice", error.Advice);
+            .Optional("advice", SecretMask.Hide(error.Advice));
         if (error is { Code: KvError.ConditionFailed, Current: { } current }) document.Text("current_revision", current.IsNone ? null : current.ToString());
         return document;
     }

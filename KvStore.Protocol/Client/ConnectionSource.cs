@@ -43,9 +43,18 @@ public static class ConnectionSource
 
     /// <summary>Parses a connection string, or a list of HOST:PORT and socket paths separated by commas.</summary>
     /// <exception cref="FormatException">The text is neither. The message never shows a secret.</exception>
-    public static KvClientOptions Parse(string text) => text.StartsWith(ConnectionString.Scheme, StringComparison.Ordinal)
-        ? OptionsOf(ConnectionString.Parse(text))
-        : new KvClientOptions { Endpoints = EndpointText.Parse(text, out var error) ?? throw new FormatException(error) };
+    public static KvClientOptions Parse(string text)
+    {
+        // Docker's --env-file keeps the quotes around a value.
+        if (text.Trim() is [('"' or '\'') and var first, .. var quoted, var last] && first == last) text = quoted;
+        if (text.TrimStart().StartsWith(ConnectionString.Scheme, StringComparison.Ordinal))
+            return OptionsOf(ConnectionString.Parse(text));
+
+        // A comma before a connection string makes it part of a list, whose other hosts must not be dropped.
+        if (text.Split(ConnectionString.Scheme) is [var before, _, ..] && !before.TrimEnd().EndsWith(','))
+            return OptionsOf(TokenFile.Parse(text));
+        return new() { Endpoints = EndpointText.Parse(text, out var error) ?? throw new FormatException(error) };
+    }
 
     private static KvClientOptions Read(string path) => OptionsOf(TokenFile.Read(path));
 

@@ -28,9 +28,7 @@ public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoin
         if (!KeyPin.TryParse(rest[(slash + 1)..], out var key)) throw Not("the key at its end is truncated or malformed");
         var colon = rest.IndexOf(':', StringComparison.Ordinal);
         if (colon <= 0 || colon > at) throw Not("the name or the secret is missing");
-        var endpoints = rest[(at + 1)..slash].Split(',', StringSplitOptions.TrimEntries)
-            .Select(host => HostPort.TryParse(host, out _) ? host : $"{host}:{UsualPort}").ToList();
-        if (endpoints.Find(endpoint => !HostPort.TryParse(endpoint, out _)) is { } wrong) throw Not($"'{wrong}' is not HOST or HOST:PORT");
+        var endpoints = rest[(at + 1)..slash].Split(',', StringSplitOptions.TrimEntries).Select(EndpointOf).ToList();
         try
         {
             return new ConnectionString(rest[..colon], endpoints, new Credentials(key, Convert.FromHexString(rest.AsSpan(colon + 1, at - colon - 1))));
@@ -45,6 +43,13 @@ public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoin
 
     /// <summary>Returns the connection string with its secret, which <see cref="ToString"/> hides.</summary>
     public string Reveal() => $"{Scheme}{Name}:{Convert.ToHexStringLower(Credentials.Secret.Span)}@{string.Join(',', Endpoints)}/{Credentials.Cluster}";
+
+    private static string EndpointOf(string host)
+    {
+        if (HostPort.TryParse(host, out _)) return host;
+        if (HostPort.TryParse($"{host}:{UsualPort}", out _)) return $"{host}:{UsualPort}";
+        throw Not(EndpointText.FaultOfHost(host, "HOST or HOST:PORT"));
+    }
 
     private static FormatException Not(string why) => new($"that is not a {Scheme} connection string: {why}");
 }

@@ -7,7 +7,7 @@ namespace KvStore.Protocol.Client;
 public sealed class KvException : Exception
 {
     public KvException(KvError code, string message, Outcome outcome = Outcome.None)
-        : base(message)
+        : base(message is null ? null : SecretMask.Hide(message))
     {
         Code = code;
         Outcome = outcome;

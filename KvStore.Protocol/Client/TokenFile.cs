@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
@@ -31,7 +32,8 @@ internal static class TokenFile
                 UnauthorizedAccessException => "this user may not read it. In a systemd unit, pass it with LoadCredential=kvd:PATH",
                 _ => e.Message,
             };
-            throw new FormatException($"token file '{path}': {reason}", e);
+            var message = SecretMask.Hide($"token file '{path}': {reason}");
+            throw new FormatException(message, SecretMask.HasSecret(path) ? null : e);
         }
     }
 
@@ -42,6 +44,12 @@ internal static class TokenFile
 
         // A connection string is ASCII. In UTF-16 or UTF-32 of either byte order, it is therefore the same bytes with zeros between them.
         var text = Encoding.UTF8.GetString(bytes).Replace("\0", "", StringComparison.Ordinal).TrimStart('\ufeff', '\ufffd');
+        return Parse(text);
+    }
+
+    /// <exception cref="FormatException">The text does not hold exactly one connection string.</exception>
+    public static ConnectionString Parse(string text)
+    {
         var found = text.Split('\r', '\n').Where(line => line.TrimStart() is not ['#' or ';', ..]).SelectMany(ConnectionStringsIn).Distinct().ToList();
         return found switch
         {

@@ -1,4 +1,5 @@
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Protocol.Hosting;
@@ -9,7 +10,7 @@ internal static partial class ClientLog
     public static void ConnectionChanged(this ILogger logger, string address, KvException? failure)
     {
         if (failure is null) Connected(logger, address);
-        else CannotConnect(logger, address, failure.Message);
+        else CannotConnect(logger, SecretMask.Hide(address), failure.Message);
     }
 
     [LoggerMessage(3, LogLevel.Warning, "A cache entry was read, but its sliding expiry was not extended: {Reason}")]

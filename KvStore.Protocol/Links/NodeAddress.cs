@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Links;
 
@@ -23,11 +24,11 @@ public static class NodeAddress
         if (IsPath(address)) return FaultOfPath(address) is { Length: > 0 } fault ? throw new FormatException(fault) : new UnixDomainSocketEndPoint(address);
         return HostPort.TryParse(address, out var host)
             ? host.ToEndPoint()
-            : throw new FormatException($"'{address}' is not host:port, or [address]:port for IPv6");
+            : throw new FormatException($"'{SecretMask.Hide(address)}' is not host:port, or [address]:port for IPv6");
     }
 
     /// <summary>What is wrong with the path of a socket; empty if nothing is.</summary>
     public static string FaultOfPath(string path) => Encoding.UTF8.GetByteCount(path) is > LongestPathBytes and var bytes
-        ? $"'{path}' has {bytes} bytes, the path of a socket at most {LongestPathBytes}"
+        ? $"'{SecretMask.Hide(path)}' has {bytes} bytes, the path of a socket at most {LongestPathBytes}"
         : "";
 }

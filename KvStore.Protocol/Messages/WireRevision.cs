@@ -51,7 +51,9 @@ public readonly record struct WireRevision(ulong Term, ulong Index, ulong Ticks,
 
     /// <exception cref="FormatException">Not of the form <c>term.index@wallms.logical.nID</c>.</exception>
     public static WireRevision Parse(ReadOnlySpan<char> text) =>
-        TryParse(text, out var revision) ? revision : throw new FormatException($"'{text}' is not a revision (term.index@wallms.logical.nID)");
+        TryParse(text, out var revision) ? revision
+            : throw new FormatException(
+                $"'{SecretMask.Hide($"{text}")}' is not a revision (term.index@wallms.logical.nID)");
 
     internal static WireRevision Read(ref WireReader reader) =>
         new(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt16());

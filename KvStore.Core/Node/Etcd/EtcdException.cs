@@ -33,7 +33,7 @@ internal enum EtcdFailure
 /// <summary>
 /// The failure of an etcd call. Clients compare the texts that begin with "etcdserver:", so these are etcd's own. Those of kvd's own limits begin with "kvd:".
 /// </summary>
-public sealed class EtcdException(GrpcCode code, string message) : Exception(message)
+public sealed class EtcdException(GrpcCode code, string message) : Exception(SecretMask.Hide(message))
 {
     public GrpcCode Code => code;
 

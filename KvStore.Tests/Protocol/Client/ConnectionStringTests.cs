@@ -26,7 +26,11 @@ internal sealed class ConnectionStringTests
     [TestCase("kvd://shop:c07d@host1/9xLW", "the key at its end is truncated or malformed")]
     [TestCase("kvd://c07d@host1/" + Key, "the name or the secret is missing")]
     [TestCase("kvd://shop:c07@host1/" + Key, "the secret is truncated or malformed")]
-    [TestCase("kvd://shop:c07d@ho st/" + Key, "'ho st:7400' is not HOST or HOST:PORT")]
+    [TestCase("kvd://shop:c07d@ho st/" + Key, "'ho st' is not HOST or HOST:PORT")]
+    [TestCase("kvd://shop:c07d@a,/" + Key, "'' is not HOST or HOST:PORT: name a host, or remove the extra comma")]
+    [TestCase(
+        "kvd://shop:c07d@::1:7400/" + Key,
+        "'::1:7400' is not HOST or HOST:PORT: put an IPv6 address in brackets, as in [::1]:7400")]
     public void Says_what_is_wrong_without_repeating_a_secret(string text, string why) =>
         Should.Throw<FormatException>(() => ConnectionString.Parse(text)).Message.ShouldBe($"that is not a kvd:// connection string: {why}");
 }

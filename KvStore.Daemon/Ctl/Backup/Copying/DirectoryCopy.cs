@@ -128,7 +128,7 @@ internal sealed class DirectoryCopy(
     {
         var copy = new ChainCopy(chain, remote, _stored);
         var (files, problem) = await copy.PlanAsync(_lastFiles.GetValueOrDefault(NameOf(chain)));
-        if (problem is not null) _problems[NameOf(chain)] = problem;
+        if (problem is not null) _problems[NameOf(chain)] = SecretMask.Hide(problem);
         var uploaded = 0;
         foreach (var file in files)
         {

@@ -112,7 +112,7 @@ internal sealed class GlobalOptions
 
         // A connection string has slashes, too.
         if (endpoints.Contains("://", StringComparison.Ordinal)) return null;
-        var sockets = string.Join(',', endpoints.Split(',').Where(NodeAddress.IsPath));
+        var sockets = string.Join(',', endpoints.Trim().Trim('"', '\'').Split(',').Where(NodeAddress.IsPath));
         return sockets.Length > 0 ? sockets : null;
     }
 

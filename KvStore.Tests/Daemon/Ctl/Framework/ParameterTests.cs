@@ -13,14 +13,14 @@ public sealed class ParameterTests
     [TestCase("[::1]:7400", 1)]
     public void Endpoints(string text, int count) => EndpointText.Parse(text, out _)!.Length.ShouldBe(count);
 
-    [TestCase("", "'' is not HOST:PORT")]
+    [TestCase("", "'' is not HOST:PORT: name a host, or remove the extra comma")]
     [TestCase("host", "'host' is not HOST:PORT")]
     [TestCase("host:", "'host:' is not HOST:PORT")]
     [TestCase(":7400", "':7400' is not HOST:PORT")]
     [TestCase("host:0", "'host:0' is not HOST:PORT")]
     [TestCase("host:65536", "'host:65536' is not HOST:PORT")]
-    [TestCase("::1:7400", "'::1:7400' is not HOST:PORT")]
-    [TestCase("a:1,,b:2", "'' is not HOST:PORT")]
+    [TestCase("::1:7400", "'::1:7400' is not HOST:PORT: put an IPv6 address in brackets, as in [::1]:7400")]
+    [TestCase("a:1,,b:2", "'' is not HOST:PORT: name a host, or remove the extra comma")]
     [TestCase("a:1,a:1", "'a:1' is listed twice")]
     public void No_endpoints(string text, string why)
     {
