@@ -23,6 +23,10 @@ internal static class TokenText
             : $"{what} {KeysOf(token.PrefixesFor(writes: false))}";
     }
 
+    /// <summary>As <see cref="Rights"/>, but it also says that a token without prefixes allows all keys.</summary>
+    public static string Scope(AccessToken token) => Rights(token)
+        + (token is { Role: AccessRole.Read or AccessRole.Write, Prefixes.Count: 0 } ? " all keys" : "");
+
     private static string KeysOf(IEnumerable<ReadOnlyMemory<byte>> prefixes) => "keys that begin with "
         + string.Join(" or ", prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)));
 }

@@ -150,6 +150,61 @@ internal sealed class TokenRightsTests
         string ErrorOf(string command) => _cluster.Operate(command.Split(' ')).Error;
     }
 
+    [Test]
+    public void A_restored_token_names_its_rights_and_its_secret_and_has_a_plan()
+    {
+        var file = _cluster.PathOf("leaked.snapshot");
+        Run("token create leaked");
+        Run($"snapshot save {file}");
+        Run("token revoke leaked");
+        foreach (var option in (string[])[" --plan", ""])
+        {
+            Run("token list").ShouldNotContain("leaked");
+            var said = Run($"snapshot restore {file} --only-token leaked{option}").ReplaceLineEndings(" ");
+            said.ShouldMatch("Rights: read and write all keys .* retired since is valid again");
+        }
+
+        Run("token list").ShouldContain("leaked");
+    }
+
+    [Test]
+    public void A_prefix_is_added_without_the_loss_of_a_right()
+    {
+        Run("token create grown --prefix a/ --read-prefix b/x/ --read-prefix c/");
+        Run("token update grown --add-prefix a/ --add-prefix b/ --add-read-prefix d/")
+            .ShouldEndWith("write keys that begin with a/ or b/, and read keys that begin with c/ or d/");
+        _cluster.Operate("token", "update", "all", "--add-prefix", "a/").Error.ShouldContain("all keys already");
+    }
+
+    [TestCase("slip1", "--role backup")]
+    [TestCase("slip2", "--prefix {shop}/")]
+    [TestCase("slip3", @"--prefix it's\/ --read-prefix=-e/*")]
+    public async Task An_update_that_takes_a_right_warns_and_prints_its_undo(string name, string rights)
+    {
+        await using var client = await KvClient.ConnectAsync(Run($"token create {name} {rights}"));
+        var update = _cluster.Done("token", "update", name, "--role", "read", "--prefix", "x/", "--read-prefix", "y/");
+        update.Error.ShouldContain("open connection");
+        new ProcessRunner("bash", "-c", KvdBinary.Ctl + update.Out.Split("To undo: sudo kvctl")[1])
+        {
+            Variables = { ["KVCTL_ENDPOINTS"] = _cluster.Nodes[0].LocalSocket },
+        }.Output();
+        Run($"token create {name} {rights} --if-absent --json").ShouldContain("\"changed\":false");
+    }
+
+    [TestCase("{mail}/*", "wildcards")]
+    [TestCase("*", "wildcards")]
+    [TestCase("a/,b/", "no list")]
+    [TestCase("a//", "empty part")]
+    [TestCase("mail", "ends within a name")]
+    [TestCase("{mail}", "^$")]
+    [TestCase("mail:", "^$")]
+    public void A_doubtful_prefix_gets_a_warning(string prefix, string warning)
+    {
+        var name = TestContext.CurrentContext.Test.ID;
+        _cluster.Done("token", "create", name, "--prefix", prefix, "--json").Error.ShouldMatch(warning);
+        _cluster.Done("token", "update", name, "--add-read-prefix", $"r/{prefix}").Error.ShouldMatch(warning);
+    }
+
     private static Call[] CallsOf(KvClient client, string prefix)
     {
         WriteOperation[] check = [WriteOperation.Check(prefix + "none", WriteCondition.IfAbsent)];

@@ -32,14 +32,14 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
         Exclusive(_key, _prefix);
-        foreach (var other in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan])
+        foreach (var other in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Diff, _keyBase64])
             Exclusive(_onlyToken, other);
     }
 
     public override string Details =>
         "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is given. "
         + "An empty cluster with the same secret also gets the tokens. Nothing is written before the restore point is verified. "
-        + "A directory with increments needs --at. --plan needs --key or --prefix.";
+        + "A directory with increments needs --at. --plan needs --key, --prefix or --only-token.";
 
     public override bool NeedsThroughput => true;
 
@@ -47,13 +47,13 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     {
         _plan.RequirePlanForDiff(parse);
         var isOneKey = parse.GetValue(_key) is not null;
-        var prefix = PrefixOf(parse, isOneKey ? _key : _prefix);
+        var prefix = parse.GetValue(_onlyToken) is null ? PrefixOf(parse, isOneKey ? _key : _prefix) : null;
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client = await context.ConnectToAllAsync();
         if (parse.GetValue(_onlyToken) is { } name)
-            return await new TokenRestore(client, snapshot, context).RunAsync(name);
+            return await new TokenRestore(client, snapshot, context, parse.GetValue(_plan.Plan)).RunAsync(name);
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
         var shown = parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : (PlanDetail?)null;

@@ -1,9 +1,11 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Tokens;
 
@@ -60,8 +62,28 @@ internal sealed class RightsOptions
             : result;
     }
 
-    private static ReadOnlyMemory<byte>[]? BytesOf(string[]? words) =>
+    /// <summary>Any bytes make a valid prefix, so a likely slip is only a warning.</summary>
+    public static void WarnOfNewPrefixes(CtlContext context, AccessToken token, AccessToken? before)
+    {
+        var known = before?.PrefixesFor(writes: false) ?? [];
+        foreach (var prefix in token.PrefixesFor(writes: false).Except(known, KeyComparer.Instance))
+            if (DoubtOf(prefix.ToArray()) is { } doubt) context.Say($"kvctl: {doubt}");
+    }
+
+    public static ReadOnlyMemory<byte>[]? BytesOf(string[]? words) =>
         words is [_, ..] ? [.. words.Select(word => (ReadOnlyMemory<byte>)RawArguments.ToBytes(word))] : null;
+
+    private static string? DoubtOf(byte[] prefix)
+    {
+        var named = $"the prefix '{KeyText.Display(prefix)}'";
+        if (prefix.AsSpan().ContainsAny("*?"u8))
+            return $"{named} takes no wildcards, so it allows only keys that begin with exactly this text";
+        if (prefix.AsSpan().ContainsAny(",; "u8))
+            return $"{named} is one prefix, and no list: for several, repeat the option";
+
+        // A hash tag ends at its brace.
+        return KeyPrefix.GapOf(prefix) ?? (prefix is [.., (byte)'}'] ? null : KeyPrefix.OpenEndOf(prefix, []));
+    }
 
     private static bool TryParseRole(string word, out AccessRole? role)
     {

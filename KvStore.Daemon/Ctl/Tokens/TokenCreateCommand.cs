@@ -37,7 +37,8 @@ internal sealed class TokenCreateCommand : AdminCommand
         var token = _rights.ApplyTo(unlimited, parse);
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
-        var nowMs = TokenLine.NowMs(client, known);
+        TokenName.RefuseSecret(name, known, KvError.InvalidRequest);
+        var nowMs = TokenSurvey.NowMs(client, known);
         if (parse.GetValue(_expires) is { } lifetime) token = token with { EndsMs = TokenLine.EndOf(lifetime, nowMs) };
         if (token.ReadPrefixes.Count > 0)
             await RightsOptions.RequireSupportAsync(client, "read prefixes", context.Interrupted);
@@ -55,6 +56,7 @@ internal sealed class TokenCreateCommand : AdminCommand
             else context.Print(document, line + "\n");
         }
 
+        RightsOptions.WarnOfNewPrefixes(context, token, known.Tokens.FirstOrDefault(other => other.Name == name));
         return ExitCode.Done;
     }
 

@@ -41,9 +41,6 @@ internal static class TokenLine
         return Of(client, topology, token.Name, secret);
     }
 
-    /// <summary>Returns the time by which tokens expire, or 0. Nodes before 0.5.0 go by the time of their handshake.</summary>
-    public static ulong NowMs(KvClient client, TokensReply known) => known.TimeMs > 0 ? known.TimeMs : client.ClusterTimeMs;
-
     /// <summary>Returns the cluster time at which a lifetime ends that begins now.</summary>
     /// <exception cref="KvException">The node does not know that time.</exception>
     public static ulong EndOf(TimeSpan lifetime, ulong nowMs) => nowMs != 0

@@ -11,6 +11,8 @@ namespace KvStore.Daemon.Ctl.Tokens;
 /// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
 internal sealed class TokenRevokeCommand : AdminCommand
 {
+    private const string Effect = "Its clients lose access, and the services that kvctl runs with it stop";
+
     private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
     private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not warn on a terminal if clients are connected");
@@ -27,6 +29,12 @@ internal sealed class TokenRevokeCommand : AdminCommand
     {
         var name = parse.GetRequiredValue(_name);
         await using var client = await context.ConnectAsync();
+        if (SecretMask.HasSecret(name))
+        {
+            var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
+            TokenName.RefuseSecret(name, known, KvError.NotFound);
+        }
+
         if (context.Streams.ErrorIsTerminal && !parse.GetValue(_yes))
         {
             var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
@@ -57,14 +65,13 @@ internal sealed class TokenRevokeCommand : AdminCommand
         return ExitCode.Done;
     }
 
-    /// <summary>Returns null if the revocation is known to disconnect no client.</summary>
-    internal static string? RiskOf(string name, TokenSurvey survey)
+    /// <summary>Returns null if a loss of rights is known to disconnect no client.</summary>
+    internal static string? RiskOf(string name, TokenSurvey survey, string effect = Effect)
     {
         if (survey.Known.Tokens.FirstOrDefault(token => token.Name == name) is not { } revoked) return null;
         if (survey.UseOf(revoked).Connections is > 0 and var count)
         {
-            return $"the token {name} has {count} open {(count == 1 ? "connection" : "connections")}. "
-                + "Its clients lose access, and the services that kvctl runs with it stop";
+            return $"the token {name} has {count} open {(count == 1 ? "connection" : "connections")}. {effect}";
         }
 
         return survey.Silent.Count == 0

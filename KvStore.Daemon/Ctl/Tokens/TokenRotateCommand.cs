@@ -33,9 +33,10 @@ internal sealed class TokenRotateCommand : AdminCommand
     {
         await using var client = await context.ConnectAsync();
         var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
+        TokenName.RefuseSecret(parse.GetRequiredValue(_name), survey.Known, KvError.NotFound);
         var token = survey.Find(parse.GetRequiredValue(_name));
         if (token.Name == AccessToken.Anybody) throw new KvException(KvError.InvalidRequest, "the token anybody has no secret", Outcome.NotApplied);
-        var nowMs = TokenLine.NowMs(client, survey.Known);
+        var nowMs = TokenSurvey.NowMs(client, survey.Known);
         var hasExpired = token.EndsMs != 0 && token.EndsMs <= nowMs;
         if (hasExpired && parse.GetValue(_expires) is null)
             throw new KvException(KvError.ConditionFailed, $"the token {token.Name} expired at {EndOf(token)}", Outcome.NotApplied)

@@ -6,6 +6,7 @@ using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Tokens;
 
@@ -16,6 +17,10 @@ internal sealed class TokenUpdateCommand : AdminCommand
 
     private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
     private readonly RightsOptions _rights = new("write");
+    private readonly Option<string[]> _addPrefixes =
+        Parameters.Repeated("--add-prefix", "PREFIX", "add a prefix, and keep the others");
+    private readonly Option<string[]> _addReadPrefixes =
+        Parameters.Repeated("--add-read-prefix", "PREFIX", "add a read prefix, and keep the others");
     private readonly Option<bool> _noReadPrefix = Parameters.Flag("--no-read-prefix", "remove all read prefixes");
     private readonly Option<bool> _allKeys =
         Parameters.Flag("--all-keys", "remove all prefixes, so that the role applies to every key");
@@ -23,9 +28,10 @@ internal sealed class TokenUpdateCommand : AdminCommand
     public TokenUpdateCommand() : base("update", "change the role or the prefixes of a token", Sample)
     {
         Arguments.Add(_name);
-        AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _noReadPrefix, _allKeys);
-        Exclusive(_allKeys, _rights.Prefixes);
-        Exclusive(_allKeys, _rights.ReadPrefixes, _noReadPrefix);
+        AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _addPrefixes, _addReadPrefixes);
+        AddOptions(_noReadPrefix, _allKeys);
+        Exclusive(_allKeys, _rights.Prefixes, _addPrefixes);
+        Exclusive(_allKeys, _rights.ReadPrefixes, _addReadPrefixes, _noReadPrefix);
     }
 
     public override string Details =>
@@ -41,11 +47,12 @@ internal sealed class TokenUpdateCommand : AdminCommand
         var interrupted = context.Interrupted;
         await using var client = await context.ConnectAsync();
         var survey = await TokenSurvey.AskAsync(client, interrupted);
+        TokenName.RefuseSecret(parse.GetRequiredValue(_name), survey.Known, KvError.NotFound);
         var seen = survey.Find(parse.GetRequiredValue(_name));
         var kept = parse.GetValue(_allKeys) ? seen with { Prefixes = [], ReadPrefixes = [] }
             : parse.GetValue(_noReadPrefix) ? seen with { ReadPrefixes = [] }
             : seen;
-        var wanted = _rights.ApplyTo(kept, parse);
+        var wanted = _rights.ApplyTo(WithAdditions(kept, parse), parse);
         await RightsOptions.RequireSupportAsync(client, "updates of tokens", interrupted);
 
         // Even an update without a change is sent, because only the primary knows the newest rights.
@@ -55,16 +62,55 @@ internal sealed class TokenUpdateCommand : AdminCommand
         if (!hasSpread) context.Say("A node has not learned of the change yet, and may still apply the old rights: see 'kvctl cluster status'.");
         if (survey.Silent.Count > 0)
             context.Say($"{Spoken.And(survey.Silent)} did not respond, and may still apply the old rights.");
+        RightsOptions.WarnOfNewPrefixes(context, wanted, seen);
+        if (!wanted.Includes(seen)) WarnOfLoss(context, seen, survey);
         var document = TokenDocument.Json(wanted, use: null, line: null).Flag("changed", !wanted.HasRightsOf(seen));
         context.Print(document, TextOf(seen, wanted));
         return ExitCode.Done;
     }
 
-    private static string TextOf(AccessToken old, AccessToken now) => now.HasRightsOf(old)
-        ? $"Nothing has changed: {now.Name} may {RightsOf(now)}\n"
-        : $"Old rights: {RightsOf(old)}\nNew rights: {RightsOf(now)}\n"
-            + (now.Includes(old) ? "" : $"{now.Name} has lost rights, so its connections close within a second.\n");
+    private AccessToken WithAdditions(AccessToken token, ParseResult parse)
+    {
+        var added = RightsOptions.BytesOf(parse.GetValue(_addPrefixes)) ?? [];
+        if (added.Length > 0 && token is { Prefixes.Count: 0, Role: not AccessRole.Monitor })
+            throw new UsageException($"the token {token.Name} allows all keys already: --prefix would restrict it");
 
-    private static string RightsOf(AccessToken token) => TokenText.Rights(token)
-        + (token is { Role: AccessRole.Read or AccessRole.Write, Prefixes.Count: 0 } ? " all keys" : "");
+        // No read prefix may lie within a prefix.
+        var stillRead = token.ReadPrefixes.Where(read => !added.Any(prefix => read.Span.StartsWith(prefix.Span)));
+        var addedRead = RightsOptions.BytesOf(parse.GetValue(_addReadPrefixes)) ?? [];
+        return token with
+        {
+            Prefixes = [.. token.Prefixes.Union(added, KeyComparer.Instance)],
+            ReadPrefixes = [.. stillRead.Union(addedRead, KeyComparer.Instance)],
+        };
+    }
+
+    private static void WarnOfLoss(CtlContext context, AccessToken old, TokenSurvey survey)
+    {
+        const string effect = "A service that kvctl runs with it stops if it needs a lost right";
+        if (TokenRevokeCommand.RiskOf(old.Name, survey, effect) is not { } risk) return;
+        context.Say($"kvctl: {risk}");
+        if (context.Settings.Json) context.Say($"kvctl: to undo: {CommandFor(old)}");
+    }
+
+    /// <summary>Returns the update that gives exactly these rights, whatever the token has then.</summary>
+    private static string CommandFor(AccessToken token) =>
+        $"sudo kvctl token update {token.Name} --role {TokenText.WordOf(token.Role)}"
+        + string.Concat(token.Prefixes.Select(prefix => OptionText("--prefix", prefix.Span)))
+        + string.Concat(token.ReadPrefixes.Select(prefix => OptionText("--read-prefix", prefix.Span)))
+        + (token.Prefixes.Count == 0 ? " --all-keys" : token.ReadPrefixes.Count == 0 ? " --no-read-prefix" : "");
+
+    /// <summary>This command has no --key-base64, so special bytes need the shell's escapes.</summary>
+    private static string OptionText(string name, ReadOnlySpan<byte> prefix)
+    {
+        var text = EscapedText.Reversible(prefix).Replace("'", @"\x27", StringComparison.Ordinal);
+        var quoted = text.Contains('\\') ? $"$'{text}'" : $"'{text}'";
+        return text.StartsWith('-') ? $" {name}={quoted}" : $" {name} {quoted}";
+    }
+
+    private static string TextOf(AccessToken old, AccessToken now) => now.HasRightsOf(old)
+        ? $"Nothing has changed: {now.Name} may {TokenText.Scope(now)}\n"
+        : $"Old rights: {TokenText.Scope(old)}\nNew rights: {TokenText.Scope(now)}\n"
+            + (now.Includes(old) ? "" : $"{now.Name} has lost rights, so its connections close within a second.\n"
+                + $"To undo: {CommandFor(old)}\n");
 }

@@ -80,6 +80,8 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --add-prefix) _kvctl_offer keys; return ;;
+        --add-read-prefix) _kvctl_offer keys; return ;;
         --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
@@ -170,7 +172,7 @@ _kvctl() {
         'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token update') words='--role --prefix --read-prefix --no-read-prefix --all-keys --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token update') words='--role --prefix --read-prefix --add-prefix --add-read-prefix --no-read-prefix --all-keys --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token rotate') words='--expires --finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token revoke') words='--if-present --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -72,6 +72,8 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --add-prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
+        --add-read-prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --separator) return ;;
         --owner) return ;;
         --snapshot-age) return ;;
@@ -595,7 +597,7 @@ _kvctl() {
             'rotate-key:rotate the cluster'\''s TLS key'
             'finalize-upgrade:enable the features of the new release'
             'status:show the health of the cluster and its nodes'
-            'ring:show replicas and primaries per node'
+            'ring:show where replicas belong, and the primaries per node'
             'members:list the cluster'\''s members'
             'ca:print the CA certificate that verifies the HTTP API'
             'new-secret:print a random secret for cluster.secret_file'
@@ -1077,6 +1079,8 @@ _kvctl() {
             '--role:monitor (status only), read, write, or backup (read, and save snapshots)'
             '--prefix:restrict the token to keys with this prefix; may be repeated'
             '--read-prefix:beside --prefix\: also let it read keys with this prefix; may be repeated'
+            '--add-prefix:add a prefix, and keep the others; may be repeated'
+            '--add-read-prefix:add a read prefix, and keep the others; may be repeated'
             '--no-read-prefix:remove all read prefixes'
             '--all-keys:remove all prefixes, so that the role applies to every key'
             '--help:show help'
@@ -1101,7 +1105,7 @@ _kvctl() {
             ) ;;
         'token revoke') offers=(
             '--if-present:succeed without a change if there is no such token'
-            '--yes:do not ask on a terminal if clients are connected'
+            '--yes:do not warn on a terminal if clients are connected'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'

@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 
 /// <summary>Adds one token of a snapshot to a cluster. It writes no record, and replaces no token.</summary>
-internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlContext context)
+internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlContext context, bool isPlan)
 {
     /// <exception cref="KvException">The snapshot has no such token for this cluster, or its name is taken.</exception>
     public async Task<int> RunAsync(string name)
@@ -17,6 +17,7 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         var token = Find(name);
         var interrupted = context.Interrupted;
         var known = await client.Admin.TokensAsync(cancellation: interrupted);
+        var unchanged = new ChangeReply { Version = client.KnownTopology!.Version };
         if (known.Tokens.FirstOrDefault(other => other.Name == name) is { } present)
         {
             if (!present.Secrets.Span.SequenceEqual(token.Secrets.Span))
@@ -24,21 +25,28 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
                 throw Refusal(
                     KvError.ConditionFailed,
                     $"the cluster has a token {name} with another secret",
-                    $"to replace it, first run 'sudo kvctl token revoke {name}'");
+                    $"'sudo kvctl token rotate {name}' prints a new connection string. "
+                    + "The saved secret may have been retired after a leak. "
+                    + $"To bring it back all the same, first run 'sudo kvctl token revoke {name}'");
             }
 
-            var unchanged = new ChangeReply { Version = client.KnownTopology!.Version };
-            return Print(unchanged, isChanged: false, $"The cluster has the token {name}, so nothing has changed.");
+            return Print(unchanged, isChanged: false, $"The cluster has the token {name}, so nothing has changed.\n");
         }
 
         var change = await AdmissionOfAsync(token, client, context);
+        var hasExpired = token.EndsMs != 0 && token.EndsMs <= TokenSurvey.NowMs(client, known);
+        var details = DetailsOf(change.Token, hasExpired);
+        if (context.Settings.Json) context.Say(details.TrimEnd());
+        if (isPlan) return Print(unchanged, isChanged: false, $"The token {name} would be restored.\n{details}");
         var reply = await client.Admin.ChangeAsync(change, cancellation: interrupted);
         await TokenSurvey.SpreadAsync(client, node => node.Tokens.Any(other => other.Name == name), interrupted);
-        return Print(reply, isChanged: true, $"The token {name} works again. No key was changed.");
+        var result = hasExpired ? "is restored" : "works again";
+        return Print(reply, isChanged: true, $"The token {name} {result}. No key was changed.\n{details}");
     }
 
     /// <summary>Returns the request that adds a saved token, without the rights that the cluster cannot store.</summary>
-    public static async Task<ChangeRequest> AdmissionOfAsync(AccessToken token, KvClient client, CtlContext context)
+    public static async Task<ChangeRequest.Admit> AdmissionOfAsync(
+        AccessToken token, KvClient client, CtlContext context)
     {
         if (token.ReadPrefixes.Count == 0) return new ChangeRequest.Admit(token);
         var topology = await context.Retry.RunAsync(
@@ -47,6 +55,17 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         context.Say($"kvctl: the token {token.Name} loses its read prefixes, which need feature level "
             + $"{FeatureLevel.EditableRights}. After the upgrade, add them with 'sudo kvctl token update'");
         return new ChangeRequest.Admit(token with { ReadPrefixes = [] });
+    }
+
+    private static string DetailsOf(AccessToken token, bool hasExpired)
+    {
+        var rotate = $"sudo kvctl token rotate {token.Name}";
+        var secret = token.Name == AccessToken.Anybody ? "Clients need no secret for it."
+            : hasExpired ? $"Its secret has expired: '{rotate} --expires 90d' issues a new one."
+            : "So is its secret: a connection string that was retired since is valid again, and a newer one is not. "
+                + $"If the old one has leaked, run '{rotate}', and then again with --finish.";
+        return $"Rights: {TokenText.Scope(token)}\n"
+            + HumanText.Wrap($"These rights are from the restore point, so later updates are undone. {secret}");
     }
 
     private static KvException Refusal(KvError code, string message, string advice) =>
@@ -73,8 +92,8 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
 
     private int Print(ChangeReply reply, bool isChanged, string text)
     {
-        var document = ClusterChangeDocument.Json(reply, isPlan: false).Flag("changed", isChanged);
-        context.Print(document, HumanText.Wrap(text));
+        var document = ClusterChangeDocument.Json(reply, isPlan).Flag("changed", isChanged);
+        context.Print(document, text);
         return ExitCode.Done;
     }
 }

@@ -59,6 +59,10 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
         return false;
     }
 
+    /// <summary>Returns the time by which tokens expire, or 0. Nodes before 0.5.0 go by the time of their handshake.</summary>
+    public static ulong NowMs(KvClient client, TokensReply known) =>
+        known.TimeMs > 0 ? known.TimeMs : client.ClusterTimeMs;
+
     /// <summary>Returns the connections of a token. This is a lower bound if some nodes did not answer.</summary>
     public TokenUse UseOf(AccessToken token) => Uses.GetValueOrDefault(token.Name) ?? new TokenUse(token.Name, 0, 0);
 
