@@ -11,6 +11,7 @@ import { isIP } from "node:net";
 import { hostname, uptime } from "node:os";
 import { emitWarning, env, platform } from "node:process";
 import * as tls from "node:tls";
+import { urlToHttpOptions } from "node:url";
 
 export const version = "0.6.0";
 
@@ -56,11 +57,15 @@ const KEYS_PER_GET = 1000;
 const DAY_MS = 86_400_000;
 const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
 const TOKEN_FILE_BYTES = 64 << 10;
+/** Hexadecimal digits that may be a secret in the wrong place. Those within a longer name, as in user/HASH, are not. */
+const SECRET = /(?<![\w/.{}-])(?=\d*[a-f])([0-9a-f]{4})[0-9a-f]{28,}/gi;
 const ALPN = "kvd-http/1";
 const PORTS = "A URL needs the port of the HTTP API, usually 7402. For port 7400, pass the connection string instead";
 const FOREIGN = `but not an answer of kvd: check the URL, and any proxy on the way. ${PORTS}`;
 const UNTRUSTED = "The option ca, or the file in NODE_EXTRA_CA_CERTS, must have the output of 'kvctl cluster ca', "
   + `or the port is wrong. ${PORTS}`;
+const BYPASSED = "this runtime, or a package that patches node:http, has bypassed the client's TLS, "
+  + "so nothing was sent. Upgrade it, or pass the URLs of the HTTP API";
 const DATA_PORT = "A connection string needs the data port of a secured cluster, usually 7400";
 const OTHER_KEY = "the server does not have the key of the connection string. Check its hosts and ports. "
   + "After a rotation of the cluster key, use the string that 'kvctl token rotate' has printed";
@@ -114,7 +119,7 @@ export class KvdError extends Error {
    * @param {"not_applied" | "unknown" | null} outcome
    */
   constructor(code, message, status = 0, outcome = null) {
-    super(`${code}: ${message}`);
+    super(`${code}: ${message.replace(SECRET, "$1***")}`);
     this.name = "KvdError";
     this.code = code;
     this.status = status;
@@ -907,10 +912,13 @@ class Endpoint {
       watchdog.watchDial(isDetached ? socket.unref() : socket);
     });
     const options = { method, headers, agent: this.#agent, lookup: /** @type {LookupFunction} */ (lookup), dial };
-    const request = (this.#isSecure ? https : http).request(this.#url + target, options);
-    watchdog.watch(request, this.#isSecure);
+    // Packages such as global-agent patch http.request to replace the agent, and a login has its TLS from the agent.
+    const request = login ? new http.ClientRequest({ ...urlToHttpOptions(new URL(this.#url + target)), ...options })
+      : (this.#isSecure ? https : http).request(this.#url + target, options);
+    if (login) watchdog.sendIfChecked(request, login, body);
+    else watchdog.send(request, this.#isSecure, body);
     if (isDetached) request.on("socket", socket => socket.unref());
-    const response = responseTo(request, body).finally(() => watchdog.stop());
+    const response = responseTo(request).finally(() => watchdog.stop());
     let forget = () => {};
     try {
       return await new Promise((resolve, reject) => {
@@ -949,17 +957,32 @@ class Watchdog {
     this.#answerMs = answerMs;
   }
 
-  /** @param {http.ClientRequest} request @param {boolean} isSecure */
-  watch(request, isSecure) {
+  /** @param {http.ClientRequest} request @param {boolean} isSecure @param {Uint8Array} body */
+  send(request, isSecure, body) {
     this.#request = request;
-    const onOpen = () => {
-      this.isOpen = true;
-      this.#allow(this.#answerMs);
-    };
     request.on("socket", socket => {
-      if (request.reusedSocket || this.#dialled) onOpen();
-      else this.#watchConnect(socket.once(isSecure ? "secureConnect" : "connect", onOpen));
+      if (request.reusedSocket) this.#onOpen();
+      else this.#watchConnect(socket.once(isSecure ? "secureConnect" : "connect", () => this.#onOpen()));
+    }).end(body);
+  }
+
+  /**
+   * Sends not even the head until the request has a socket that the login has checked.
+   * @param {http.ClientRequest} request @param {Login} login @param {Uint8Array} body
+   */
+  sendIfChecked(request, login, body) {
+    this.#request = request;
+    this.#allow(this.#connectMs);
+    request.on("socket", socket => {
+      if (!login.hasChecked(socket)) return this.abort(BYPASSED);
+      this.#onOpen();
+      return request.end(body);
     });
+  }
+
+  #onOpen() {
+    this.isOpen = true;
+    this.#allow(this.#answerMs);
   }
 
   /** @param {tls.TLSSocket} socket The request gets it only after the handshake, and so cannot abort that. */
@@ -995,8 +1018,8 @@ class Watchdog {
   }
 }
 
-/** @param {http.ClientRequest} request @param {Uint8Array} body @returns {Promise<Response>} */
-function responseTo(request, body) {
+/** @param {http.ClientRequest} request @returns {Promise<Response>} */
+function responseTo(request) {
   return new Promise((resolve, reject) => {
     request.on("error", reject).on("upgrade", (response, socket) => {
       socket.destroy();
@@ -1006,7 +1029,7 @@ function responseTo(request, body) {
       const parts = [];
       response.on("error", reject).on("data", part => parts.push(part));
       response.on("end", () => resolve(responseOf(response, parts)));
-    }).end(body);
+    });
   });
 }
 
@@ -1100,6 +1123,7 @@ function sleep(ms, signal, isDetached, other) {
 class Login {
   #secret;
   #pin;
+  #checked = new WeakSet();
   #context = tls.createSecureContext({ ca: [], minVersion: "TLSv1.3" });
 
   /** @param {Buffer} secret @param {Buffer} pin */
@@ -1123,8 +1147,14 @@ class Login {
       if (socket.alpnProtocol !== ALPN) return socket.destroy(new Error(OLD_NODE));
       // The request listens for errors only from the next tick on.
       socket.off("error", connected).on("error", () => {}).write(this.#secret);
+      this.#checked.add(socket);
       return connected(null, socket);
     });
+  }
+
+  /** @param {object} socket */
+  hasChecked(socket) {
+    return this.#checked.has(socket);
   }
 
   /** @param {tls.TLSSocket} socket */

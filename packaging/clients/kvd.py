@@ -70,6 +70,8 @@ _SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": 
             "POST locks/": "kvd.lease/1"}
 _HEAD_BYTES = 1 << 20
 _REPLY_BYTES = 1 << 28
+# Hexadecimal digits that may be a secret in the wrong place. Those within a longer name, as in user/HASH, are not.
+_SECRET = re.compile(r"(?<![\w/.{}-])(?=\d*[a-f])([0-9a-f]{4})[0-9a-f]{28,}", re.IGNORECASE)
 _KEY_BYTES = 4096
 _KEYS_PER_GET = 1000
 _NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
@@ -103,7 +105,7 @@ class KvdError(Exception):
     """A failed request. For a write, `outcome` is "not_applied", or "unknown" if it may have taken effect."""
 
     def __init__(self, code: str, message: str, status: int = 0, outcome: str | None = None) -> None:
-        super().__init__(code, message)
+        super().__init__(code, _SECRET.sub(r"\1***", str(message)))
         self.code = code
         self.status = status
         self.outcome = outcome
