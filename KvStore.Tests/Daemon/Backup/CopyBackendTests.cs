@@ -18,6 +18,7 @@ internal sealed class CopyBackendTests(bool isCurrent) : CopyFixture
     [TestCase("RCLONE_VERBOSE", "1", true)]
     [TestCase("RCLONE_LOG_LEVEL", "INFO", true)]
     [TestCase("RCLONE_PROGRESS", "true", false)]
+    [TestCase("RCLONE_ERROR_ON_NO_TRANSFER", "true", false)]
     public void The_variables_for_logging_work(string name, string value, bool showsLog)
     {
         Local.Snapshot("04:00");
@@ -25,6 +26,30 @@ internal sealed class CopyBackendTests(bool isCurrent) : CopyFixture
         var run = new ProcessRunner(KvdBinary.Ctl, words) { Variables = { ["PATH"] = Tools, [name] = value } }.Run();
         (run.ExitCode, run.Error.Contains("Copied (")).ShouldBe((ExitCode.Done, showsLog), run.Error);
         ShouldBeCopied();
+    }
+
+    [TestCase("secret_access_key=Hunter/2+x")]
+    [TestCase("pass='a,b:Hunter',token=\"Hunter 2\"")]
+    public async Task A_failure_hides_the_credentials_in_a_remote(string parameters)
+    {
+        Local.Snapshot("04:00");
+        foreach (var options in (string[][])[[], ["--json"]])
+        {
+            var run = await RunAsync($":nosuch,region=eu,{parameters}:bucket", options);
+            (run.Out + run.Error).ShouldContain("rclone lsf :nosuch,region=eu,");
+            (run.Out + run.Error).ShouldNotContain("Hunter");
+        }
+    }
+
+    [Test]
+    public void A_failure_names_the_log_file_that_has_its_cause()
+    {
+        Local.Snapshot("04:00");
+        var run = new ProcessRunner(KvdBinary.Ctl, "snapshot", "copy", Local.Path, "nosuch:")
+        {
+            Variables = { ["PATH"] = Tools, ["RCLONE_LOG_FILE"] = $"{Tools}/log" },
+        }.Run();
+        run.Error.ShouldContain($"rclone's log in {Tools}/log");
     }
 
     [Test]

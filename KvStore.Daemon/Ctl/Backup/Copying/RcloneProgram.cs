@@ -19,11 +19,20 @@ internal sealed class RcloneProgram(string remote, CtlContext context)
     /// <summary>These write into the listings and files that kvctl reads. In 1.73, no option overrides them.</summary>
     private static readonly string[] s_progress = ["RCLONE_PROGRESS", "RCLONE_PROGRESS_TERMINAL_TITLE"];
 
+    /// <summary>With the last one, rclone fails each command that copies nothing, such as a listing.</summary>
+    private static readonly string[] s_ignored = [.. s_progress, "RCLONE_ERROR_ON_NO_TRANSFER"];
+
     private bool _hasWarned;
 
     /// <summary>rclone refuses --quiet together with these variables.</summary>
     private bool ShowsLog =>
         (context.Streams.Environment("RCLONE_VERBOSE") ?? context.Streams.Environment("RCLONE_LOG_LEVEL")) is not null;
+
+    /// <summary>Says where the cause of a failure is, if rclone does not log to standard error.</summary>
+    private string LogHint =>
+        context.Streams.Environment("RCLONE_LOG_FILE") is { Length: > 0 } file ? $"(see rclone's log in {file})"
+        : context.Streams.Environment("RCLONE_SYSLOG") is "true" or "1" ? "(see rclone's log in syslog)"
+        : "";
 
     public static KvException Failure(string problem, string advice) =>
         new(KvError.BadFile, problem) { Advice = advice };
@@ -57,7 +66,7 @@ internal sealed class RcloneProgram(string remote, CtlContext context)
         if (status == 0 || (mayBeMissing && status == DirectoryNotFound)) return;
         context.Interrupted.ThrowIfCancellationRequested();
         throw Failure(
-            $"'rclone {arguments[0]}' has failed with status {status}: {string.Join(' ', lastLines)}",
+            $"'rclone {arguments[0]}' has failed with status {status}: {string.Join(' ', lastLines)}{LogHint}",
             $"check the network, and the remote's configuration and permissions: try 'rclone lsf {remote}'. "
             + "No backup is lost, and the next run continues the copy");
 
@@ -82,6 +91,6 @@ internal sealed class RcloneProgram(string remote, CtlContext context)
     {
         var folders = (context.Streams.Environment("PATH") ?? "/usr/bin").Split(':').Where(Path.IsPathRooted);
         var path = folders.Select(folder => Path.Combine(folder, "rclone")).FirstOrDefault(File.Exists);
-        return new PipedProgram(path ?? throw Failure("rclone is not installed", Install)) { Unset = s_progress };
+        return new PipedProgram(path ?? throw Failure("rclone is not installed", Install)) { Unset = s_ignored };
     }
 }
