@@ -11,6 +11,9 @@ internal static class MemoryLimit
     /// <summary>The limit of this process.</summary>
     public static long Bytes { get; } = Math.Min(OfHost(), OfCgroups("/proc/self", "/"));
 
+    /// <summary>The limit at which the kernel ends this process. Above memory.high, it only throttles it.</summary>
+    public static long HardBytes => Math.Min(OfHost(), OfCgroups("/proc/self", "/", isHard: true));
+
     /// <summary>This process divides its default budgets by this.</summary>
     public static int Divisor { get; } = DivisorFor(Bytes);
 
@@ -24,7 +27,7 @@ internal static class MemoryLimit
     /// <summary>Returns the smallest limit of a process's cgroup and of those above.</summary>
     /// <param name="process">Its folder in /proc.</param>
     /// <param name="root">`/` but for tests.</param>
-    public static long OfCgroups(string process, string root)
+    public static long OfCgroups(string process, string root, bool isHard = false)
     {
         var (mount, least) = (Path.Combine(root, "sys/fs/cgroup"), long.MaxValue);
 
@@ -32,7 +35,8 @@ internal static class MemoryLimit
         foreach (var line in ProcFile.Lines(process, "cgroup"))
         {
             if (line.Split(':', 3) is not [_, ("" or "memory") and var controller, var group]) continue;
-            string[] files = controller == "" ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+            string[] files = controller != "" ? ["memory.limit_in_bytes"]
+                : isHard ? ["memory.max"] : ["memory.max", "memory.high"];
             for (var path = group; path is not null; path = Path.GetDirectoryName(path))
             {
                 foreach (var limit in files.SelectMany(file => ProcFile.Lines(Path.Join(mount, controller, path), file)))

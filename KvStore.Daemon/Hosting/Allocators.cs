@@ -41,10 +41,11 @@ internal sealed partial class Allocators : IDisposable
 
     private static void ConfigureForSmallHost()
     {
-        var heapBytes = Math.Min((long)(HeapShare * MemoryLimit.Bytes), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
-        AppContext.SetData("GCHeapHardLimit", (ulong)heapBytes);
+        var hardBytes =
+            Math.Min((long)(HeapShare * MemoryLimit.HardBytes), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+        AppContext.SetData("GCHeapHardLimit", (ulong)hardBytes);
         GC.RefreshMemoryLimit();
-        HeapLimit.Enforce(heapBytes, new SystemClock());
+        HeapLimit.Enforce(Math.Min((long)(HeapShare * MemoryLimit.Bytes), hardBytes), new SystemClock());
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using NUnit.Framework;
 using Shouldly;
@@ -49,6 +50,16 @@ public sealed class HostFactsTests
         Diagnosis.Of(HostFacts.Read(_root)).ShouldNotContain(complaint => complaint.What.Contains("cgroup"));
         Write($"sys/fs/cgroup/{file}", "536870912\n");
         Diagnosis.Of(HostFacts.Read(_root)).ShouldContain(complaint => complaint.What == "The cgroup of kvd allows only 512.0 MiB of memory");
+    }
+
+    [Test]
+    public void A_cgroup_that_only_throttles_sets_no_hard_limit()
+    {
+        Write("proc/42/cgroup", "0::/kvd\n");
+        Write("sys/fs/cgroup/kvd/memory.high", "128\n");
+        Write("sys/fs/cgroup/memory.max", "4096\n");
+        MemoryLimit.OfCgroups($"{_root}/proc/42", _root).ShouldBe(128);
+        MemoryLimit.OfCgroups($"{_root}/proc/42", _root, isHard: true).ShouldBe(4096);
     }
 
     [Test]
