@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Core.Io;
 
@@ -93,7 +94,9 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, Dire
 
     public void WriteBack(long length)
     {
-        if (Native.SyncRange(descriptor, 0, length, Native.WaitThenWrite) != 0) throw OsFileSystem.LastError("sync_file_range", Path);
+        if (Native.SyncRange(descriptor, 0, length, Native.WaitThenWrite) == 0) return;
+        if (WriteBackErrors.IsUnsupported(Marshal.GetLastPInvokeError())) return;
+        throw OsFileSystem.LastError("sync_file_range", Path);
     }
 
     public void Allocate(long length)

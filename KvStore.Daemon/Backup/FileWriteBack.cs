@@ -15,11 +15,6 @@ internal sealed partial class FileWriteBack(Func<int> writeBack)
     private const uint WaitThenWrite = 1 | 2;
 
     private const int WholeBytes = 64 << 10;
-    private const int NotPermittedError = 1;
-    private const int InvalidArgumentError = 22;
-    private const int NoFileError = 29;
-    private const int NoSuchCallError = 38;
-    private const int NotSupportedError = 95;
 
     private readonly WriteBackWindow _window = new(new WriteBackTarget());
     private bool _isUnsupported;
@@ -44,8 +39,7 @@ internal sealed partial class FileWriteBack(Func<int> writeBack)
         if (_isUnsupported || !_window.Add(bytes)) return 0;
         var error = writeBack();
         _window.OnWrittenBack(Stopwatch.GetElapsedTime(0).Ticks * TimeSpan.NanosecondsPerTick);
-        _isUnsupported =
-            error is NotPermittedError or InvalidArgumentError or NoFileError or NoSuchCallError or NotSupportedError;
+        _isUnsupported = WriteBackErrors.IsUnsupported(error);
         return _isUnsupported ? 0 : error;
     }
 

@@ -19,9 +19,9 @@ public sealed partial class SyncFailureTests
 {
     private const int Einval = 22;
     private const int Eio = 5;
-    private const int Espipe = 29;
+    private const int Ebadf = 9;
 
-    /// <summary>The kernel has nothing to sync for a pipe and says so: EINVAL, and ESPIPE for a part of it.</summary>
+    /// <summary>The kernel has nothing to sync for a pipe: EINVAL. A write-back may be unsupported.</summary>
     [Test]
     public unsafe void The_results_of_fdatasync_and_sync_file_range_are_checked()
     {
@@ -30,7 +30,9 @@ public sealed partial class SyncFailureTests
         using var read = new OsFile(new FileDescriptor(ends[0]), "(pipe)");
         using var write = new OsFile(new FileDescriptor(ends[1]), "(pipe)");
         Should.Throw<DiskException>(write.DataSync).Errno.ShouldBe(Einval);
-        Should.Throw<DiskException>(() => write.WriteBack(1)).Errno.ShouldBe(Espipe);
+        Should.NotThrow(() => write.WriteBack(1));
+        using var closed = new OsFile(new FileDescriptor(int.MaxValue), "(none)");
+        Should.Throw<DiskException>(() => closed.WriteBack(1)).Errno.ShouldBe(Ebadf);
     }
 
     [Test]
