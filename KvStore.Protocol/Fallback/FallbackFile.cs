@@ -24,6 +24,12 @@ internal sealed class FallbackFile(
         Attempt("read", "let this user read it, or delete it", () =>
         {
             if (!IsOwn(FallbackCopy.MaxBytes + 1, out var bytes) || bytes is null) return;
+            if (_file.Exposure() is { } exposure)
+            {
+                Warn($"another user can write the fallback file '{path}', and so choose the program's values: "
+                    + $"{exposure}; give it to this user with mode 0600, in a folder that no other user can write");
+            }
+
             var copy = FallbackCopy.Decode(bytes);
             if (copy is not null && copy.Origin != _origin)
                 Reject("it is for other prefixes, another cluster or an earlier cluster key");

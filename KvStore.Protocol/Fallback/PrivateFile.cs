@@ -13,6 +13,12 @@ internal sealed partial class PrivateFile(string path)
     private const string TemporaryMark = ".kvd-new-";
     private const int ReadOnlyCloseOnExec = 0x80000;
 
+    /// <summary>AT_FDCWD, STATX_UID, and the place of stx_uid among the 32-bit words of struct statx.</summary>
+    private const int CurrentDirectory = -100;
+    private const uint OwnerField = 8;
+    private const int OwnerAt = 5;
+    private const int StatusWords = 64;
+
     private string Folder => Path.GetDirectoryName(path) ?? path;
 
     /// <returns>Its first bytes: none unless it is a regular file, and null if the path is free.</returns>
@@ -28,6 +34,14 @@ internal sealed partial class PrivateFile(string path)
         var bytes = new byte[file.CanSeek ? Math.Min(file.Length, maxBytes) : 0];
         file.ReadExactly(bytes);
         return bytes;
+    }
+
+    /// <summary>Says why a user other than this one and root could have written the file, or returns null.</summary>
+    public string? Exposure()
+    {
+        if (OperatingSystem.IsWindows()) return null;
+        var isShared = (File.GetUnixFileMode(path) & (UnixFileMode.GroupWrite | UnixFileMode.OtherWrite)) != 0;
+        return OtherOwner() is { } owner ? $"its owner is the user {owner}" : isShared ? "its mode allows that" : null;
     }
 
     /// <summary>After a crash, the file has all old bytes or all new ones.</summary>
@@ -70,6 +84,27 @@ internal sealed partial class PrivateFile(string path)
 
     [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string name, int flags);
+
+    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Statx(int directory, string name, int flags, uint wanted, Span<uint> status);
+
+    [LibraryImport("libc", EntryPoint = "geteuid")]
+    private static partial uint EffectiveUser();
+
+    private uint? OtherOwner()
+    {
+        Span<uint> status = stackalloc uint[StatusWords];
+        try
+        {
+            if (Statx(CurrentDirectory, path, flags: 0, OwnerField, status) != 0) return null;
+            return status[OwnerAt] is not 0 and var owner && owner != EffectiveUser() ? owner : null;
+        }
+        catch (EntryPointNotFoundException)
+        {
+            // macOS and older versions of musl have no statx.
+            return null;
+        }
+    }
 
     private void DeleteTemporaries(DateTime before)
     {

@@ -44,6 +44,19 @@ internal sealed class FallbackFileTests
         _warnings.ShouldBeEmpty();
     }
 
+    [TestCase("chmod 666", "its mode allows that")]
+    [TestCase("chmod 620", "its mode allows that")]
+    [TestCase("chown 4321", "its owner is the user 4321")]
+    [TestCase("chmod 644", "^$")]
+    public void A_copy_that_another_user_can_write_is_used_with_a_warning(string change, string warning)
+    {
+        if (change == "chown 4321" && !Environment.IsPrivilegedProcess) Assert.Ignore("chown needs root");
+        Open().Save(One("a/K", "v"));
+        Shell($"{change} kvd");
+        Open().Load().ShouldNotBeNull();
+        string.Concat(_warnings).ShouldMatch(warning);
+    }
+
     [Test]
     public void The_format_does_not_change()
     {
