@@ -66,7 +66,9 @@ internal sealed class DataPortApi(IListenerHost host, ConnectionLimits limits, I
     {
         var status = refusal.Code == KvError.Unauthorized ? 401 : 0;
         var response = ApiErrors.Response(refusal, isWrite: true, NodeNames.Numbers, request: null, status);
+        var fields = response.Headers.Where(field => field.Value is not null);
         var head = $"HTTP/1.1 {response.Status} Refused\r\nContent-Type: {response.ContentType}\r\n"
+            + string.Concat(fields.Select(field => $"{field.Name}: {field.Value}\r\n"))
             + $"Content-Length: {response.Body.Length}\r\nConnection: close\r\n\r\n";
         await link.SendAsync((byte[])[.. Encoding.ASCII.GetBytes(head), .. response.Body.Span]);
         link.EndSending();

@@ -8,15 +8,20 @@ namespace KvStore.Protocol.Links;
 internal static class ClientHello
 {
     private const int RecordHeadBytes = 5;
-    private const int MaxRecordBytes = 16 << 10;
+    private const int MessageHeadBytes = 4;
+    private const byte HandshakeRecord = 22;
 
-    /// <summary>The heads of record and message, a version, and 32 random bytes (RFC 8446, section 4.1.2).</summary>
-    private const int FixedBytes = RecordHeadBytes + 4 + 2 + 32;
+    /// <summary>These bound the work for a caller that sends its message slowly, in small parts.</summary>
+    private const int MaxMessageBytes = 16 << 10;
+    private const int MaxRecords = 64;
+
+    /// <summary>The head of the message, a version, and 32 random bytes (RFC 8446, section 4.1.2).</summary>
+    private const int FixedBytes = MessageHeadBytes + 2 + 32;
 
     private const byte ApplicationProtocols = 16;
     private const byte SupportedVersions = 43;
 
-    /// <summary>Waits for the first record, and consumes nothing.</summary>
+    /// <summary>Waits for the first message, and consumes nothing.</summary>
     public static Task<bool> OffersTls13Async(PipeReader input, CancellationToken cancellation) =>
         AskAsync(input, received => OffersTls13(received), cancellation);
 
@@ -24,7 +29,7 @@ internal static class ClientHello
     public static Task<bool> OffersAsync(PipeReader input, SslApplicationProtocol protocol, CancellationToken cancellation) =>
         AskAsync(input, received => Offers(received, protocol), cancellation);
 
-    /// <summary>Returns null if the first record is incomplete. OpenSSL decides whether it is valid.</summary>
+    /// <summary>Returns null if the first message is incomplete. OpenSSL decides whether it is valid.</summary>
     internal static bool? OffersTls13(in ReadOnlySequence<byte> received)
     {
         if (!TryFindExtension(received, SupportedVersions, out var content)) return null;
@@ -53,16 +58,13 @@ internal static class ClientHello
         }
     }
 
-    /// <summary>Returns false if the first record is incomplete. An absent extension has no content.</summary>
+    /// <summary>Returns false if the first message is incomplete. An absent extension has no content.</summary>
     private static bool TryFindExtension(scoped in ReadOnlySequence<byte> received, byte type, out ReadOnlySpan<byte> found)
     {
         found = [];
-        if (received.Length < RecordHeadBytes) return false;
-        var head = new SequenceReader<byte>(received.Slice(RecordHeadBytes - sizeof(short)));
-        head.TryReadBigEndian(out short length);
-        if (length is < FixedBytes or > MaxRecordBytes) return true;
-        if (received.Length < RecordHeadBytes + length) return false;
-        ReadOnlySpan<byte> rest = received.Slice(0, RecordHeadBytes + length).Slice(FixedBytes).ToArray();
+        if (FirstMessageOf(received) is not { } message) return false;
+        if (message.Length < FixedBytes) return true;
+        ReadOnlySpan<byte> rest = message.AsSpan(FixedBytes);
 
         // The session id, the cipher suites and the compression methods come before the extensions.
         foreach (var lengthBytes in (ReadOnlySpan<int>)[1, 2, 1]) TakeVector(ref rest, lengthBytes);
@@ -76,6 +78,28 @@ internal static class ClientHello
 
         return true;
     }
+
+    /// <summary>Joins the records of the message (RFC 8446, section 5.1). Returns null if more must come.</summary>
+    private static byte[]? FirstMessageOf(in ReadOnlySequence<byte> received)
+    {
+        var message = new List<byte>();
+        var reader = new SequenceReader<byte>(received);
+        for (var records = 0; records < MaxRecords && !IsWhole(message); records++)
+        {
+            if (reader.Remaining < RecordHeadBytes) return null;
+            reader.TryRead(out var type);
+            reader.Advance(sizeof(short));
+            reader.TryReadBigEndian(out short length);
+            if (type != HandshakeRecord || length <= 0 || message.Count + length > MaxMessageBytes) break;
+            if (!reader.TryReadExact(length, out var fragment)) return null;
+            foreach (var part in fragment) message.AddRange(part.Span);
+        }
+
+        return [.. message];
+    }
+
+    private static bool IsWhole(List<byte> message) => message is [_, var high, var middle, var low, ..]
+        && message.Count - MessageHeadBytes >= ((high << 16) | (middle << 8) | low);
 
     /// <summary>Takes a length, and as many of its bytes as there are.</summary>
     private static ReadOnlySpan<byte> TakeVector(scoped ref ReadOnlySpan<byte> rest, int lengthBytes)

@@ -84,7 +84,7 @@ internal sealed class DataPortApiTests : IDisposable
     {
         var idle = AskAsync(Secret);
         await Eventually.HoldsAsync(() => _limits.UsesOf(_host.Cluster!).Count == 1);
-        (await AskAsync(Secret)).ShouldStartWith("HTTP/1.1 429");
+        (await AskAsync(Secret)).ShouldMatch("(?s)^HTTP/1.1 429.*\r\nRetry-After: 1\r\n");
 
         _host.Secure();
 

@@ -33,11 +33,32 @@ public sealed class ClientHelloTests
         }
     }
 
+    [Test]
+    public void A_message_may_be_split_into_two_records_at_any_byte()
+    {
+        var message = HelloOf(SslProtocols.None)[5..];
+        for (var at = 1; at < message.Length; at++)
+        {
+            var split = new ReadOnlySequence<byte>([.. RecordOf(message[..at]), .. RecordOf(message[at..])]);
+            ClientHello.Offers(split.Slice(0, split.Length - 1), SslApplicationProtocol.Http2).ShouldBeNull();
+            ClientHello.Offers(split, SslApplicationProtocol.Http2).ShouldBe(true);
+            ClientHello.OffersTls13(split).ShouldBe(true);
+        }
+
+        static byte[] RecordOf(byte[] part) => [22, 3, 1, (byte)(part.Length >> 8), (byte)part.Length, .. part];
+    }
+
     private static byte[] HelloOf(SslProtocols versions)
     {
         var sent = new MemoryStream();
         using var tls = new SslStream(sent);
-        Should.Throw<IOException>(() => tls.AuthenticateAsClient("kvd", null, versions, false));
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = "kvd",
+            EnabledSslProtocols = versions,
+            ApplicationProtocols = [SslApplicationProtocol.Http2],
+        };
+        Should.Throw<IOException>(() => tls.AuthenticateAsClient(options));
         return sent.ToArray();
     }
 }
