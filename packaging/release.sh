@@ -45,5 +45,6 @@ done
 packaging/build-nuget.sh "$output" "-p:PathMap=$PWD=/kvd"
 packaging/build-clients.sh "$output"
 packaging/components.sh > "$output/kvd_$version.cdx.json"
+packaging/check-runtime.sh "$output/kvd_$version.cdx.json" >&2
 cp CHANGELOG.md "$output"
 (cd "$output" && sha256sum -- * > ../SHA256SUMS && mv ../SHA256SUMS .)
