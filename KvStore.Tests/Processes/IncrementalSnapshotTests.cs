@@ -63,7 +63,7 @@ internal sealed class IncrementalSnapshotTests
 
         string[] restore = ["snapshot", "restore", _directory, "--only-token"];
         Kvctl.Run(_token, [.. restore, "shop"]).ExitCode.ShouldBe(7);
-        _cluster.Operate([.. restore, "shop", "--plan"]).ExitCode.ShouldBe(2);
+        _cluster.Done([.. restore, "shop", "--plan"]).Out.ShouldContain("shop would be restored");
         _cluster.Operate([.. restore, "shpo"]).Error.ShouldContain("no token of that name");
         _cluster.Done([.. restore, "shop"]).Out.ShouldContain("shop works again");
         Kvctl.Run(shop, "get", "deleted", "--quorum").ExitCode.ShouldBe(3);

@@ -25,7 +25,7 @@ internal sealed partial class QuestionTests
                 "ClusterJoinCommand 3", "ClusterRecoverCommand 2", "Confirmation 3", "CopyCommand 1", "CtlStreams 4",
                 "EditCommand 2", "HistoryPolicyCommands 2", "HistoryPurgeCommand 1", "ImportCommand 2", "LiveScreen 2",
                 "PlanRun 2", "PrefixDeletion 1", "RevertingCommand 1", "SnapshotSource 1", "SyncCommand 2",
-                "TerminalEcho 1", "TokenRevokeCommand 1",
+                "TerminalEcho 1",
             ],
             Case.Sensitive,
             "A released command line may only warn. See 'Questions' in docs/reference/command-line.md.");
