@@ -72,6 +72,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level at which an entry names the caller of a lease, and a lease marks its keys.</summary>
     internal const byte LeaseRights = 6;
 
+    /// <summary>The level that brings the <see cref="EtcdImportOperations"/>.</summary>
+    internal const byte EtcdImports = 6;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

@@ -99,6 +99,7 @@ public readonly ref partial struct WriteOperationView
     {
         _ when (Flags & OperationFlags.Lease) != 0 && Lease == 0 => "0 is not the id of a lease",
         WriteKind.Put => null,
+        EtcdImportOperations.Put or EtcdImportOperations.Raise => EtcdImportOperations.FaultOf(this),
         WriteKind.Add when Bounds.Min > Bounds.Max => "the min of an add is above its max",
         WriteKind.Add => (Value.Length == sizeof(long) || HasBounds) && Lease == 0 ? null : "an add has an amount of 8 bytes, perhaps bounds, and no lease",
         DeleteRange => Flags == OperationFlags.None && EtcdKeys.Contains(Key) && EtcdKeys.Contains(Value) && Key.SequenceCompareTo(Value) <= 0
@@ -190,7 +191,8 @@ public readonly ref partial struct WriteOperationView
     }
 
     private static bool IsKnownKind(WriteKind kind) =>
-        kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew) or DeleteRange;
+        kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew) or DeleteRange
+            or EtcdImportOperations.Put or EtcdImportOperations.Raise;
 
     private static bool IsKnownFlags(OperationFlags flags) => (flags & ~OperationFlags.ReturnsPrevious)
         is OperationFlags.None or OperationFlags.Expiry or (OperationFlags.Expiry | OperationFlags.PointInTime) or OperationFlags.Lease;

@@ -95,6 +95,13 @@ public readonly ref partial struct WriteRequestView
     /// <summary>Checks that a cluster at a feature level may log all operations. Null if it may.</summary>
     public RequestFault? CheckLevel(byte level)
     {
+        if (level >= FeatureLevel.EtcdImports) return null;
+        foreach (var operation in this)
+        {
+            if (operation.Kind is EtcdImportOperations.Put or EtcdImportOperations.Raise)
+                return NeedsLevel("the revisions of an import from etcd", FeatureLevel.EtcdImports);
+        }
+
         if (level >= FeatureLevel.Retention) return null;
         if (!RequestId.IsEmpty && IdempotencyId.EndOf(RequestId) == IdempotencyId.NoExpiry)
             return NeedsLevel("idempotency keys without a time", FeatureLevel.Retention);

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.StateMachine;
@@ -82,9 +81,7 @@ internal static class EtcdEvaluator
         if (revision > history.Revision) throw EtcdException.FutureRevision;
         if (revision == 0 && history.Compacted == 0) return new CallResult(Empty);
         if (revision <= history.Compacted) throw EtcdException.Compacted;
-        var value = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(value, revision);
-        return SystemPut(EtcdHistoryRow.CompactedKey, value);
+        return SystemPut(EtcdHistoryRow.CompactedKey, EtcdHistoryRow.CompactedAt(revision));
     }
 
     private static CallResult SystemPut(byte[] key, byte[] value) => new(Empty) { Writes = [new WriteOperation(WriteKind.Put, key, value)], IsSystem = true };

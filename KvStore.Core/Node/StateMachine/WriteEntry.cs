@@ -86,7 +86,8 @@ internal sealed class WriteEntry : EntryHandler
     public static bool TakesSpace(ReadOnlySpan<byte> payload)
     {
         foreach (var operation in EntryOperations.Of(payload))
-            if (operation.Kind is WriteKind.Put or WriteKind.Add or WriteKind.Grant) return true;
+            if (operation.Kind is WriteKind.Put or WriteKind.Add or WriteKind.Grant or EtcdImportOperations.Put)
+                return true;
         return false;
     }
 

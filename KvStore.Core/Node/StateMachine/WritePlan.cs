@@ -118,7 +118,8 @@ internal sealed class WritePlan
         long? sum = null;
         var failure = operation.Kind switch
         {
-            WriteKind.Put => Put(operation, key),
+            WriteKind.Put or EtcdImportOperations.Put => Put(operation, key),
+            EtcdImportOperations.Raise => Raise(operation.Number),
             WriteKind.Delete => Delete(key),
             WriteOperationView.DeleteRange => DeleteRange(operation),
             WriteKind.Add => Add(operation, key, out sum),
@@ -144,7 +145,15 @@ internal sealed class WritePlan
     private OperationFailure? Put(in WriteOperationView operation, byte[] key)
     {
         if (operation.Lease != 0 && _lease!.Attach(key) is { } failure) return failure;
-        _records.Set(key, new PlannedRecord(operation.Value.ToArray(), (long)operation.ExpiryMs, operation.Lease));
+        var value = EtcdImportOperations.StoredValue(operation.Kind, operation.Value).ToArray();
+        _records.Set(key, new PlannedRecord(value, (long)operation.ExpiryMs, operation.Lease));
+        if (operation.Kind != WriteKind.Put) _records.EtcdHistory.Import(key, EtcdImportOperations.OriginOf(operation));
+        return null;
+    }
+
+    private OperationFailure? Raise(long revision)
+    {
+        _records.EtcdHistory.Raise(revision);
         return null;
     }
 

@@ -56,9 +56,9 @@ internal sealed class EtcdCluster : IDisposable
 
     public void RunFor(int seconds) => Cluster.World.RunFor(seconds * Second);
 
-    public void FinalizeUpgrade()
+    public void FinalizeUpgrade(byte level = 3)
     {
-        Cluster.Spread(Cluster.Topology.Next(Cluster.Topology.Members, level: FeatureLevel.Of(3)));
+        Cluster.Spread(Cluster.Topology.Next(Cluster.Topology.Members, level: FeatureLevel.Of(level)));
         RunFor(2);
     }
 

@@ -39,6 +39,14 @@ internal sealed record EtcdHistoryRow(LogIndex Index, List<HistoryChange>? Chang
 
     public static EtcdHistoryRow First { get; } = new(LogIndex.Zero, []);
 
+    /// <summary>Returns a value for <see cref="CompactedKey"/>.</summary>
+    public static byte[] CompactedAt(long revision)
+    {
+        var value = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(value, revision);
+        return value;
+    }
+
     public static byte[] KeyOf(long revision, int part = 0)
     {
         var key = new byte[KeyBytes];

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
@@ -23,6 +24,10 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     private bool _isRead;
     private int _previousBytes;
     private RevisionState? _state;
+    private Dictionary<ReadOnlyMemory<byte>, EtcdOrigin>? _origins;
+
+    /// <summary>The revision before which the entry compacts the history, or 0.</summary>
+    private long _raised;
 
     /// <summary>Whether a key that was read has a history.</summary>
     public bool IsEnabled => _newest is not null;
@@ -30,7 +35,7 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     /// <summary>The largest previous value that the row still keeps.</summary>
     public int PreviousRoom => Math.Min(MaxPreviousBytes, (_state is null ? MaxPreviousBytes : MaxAllPreviousBytes) - _previousBytes);
 
-    /// <summary>The etcd revision after the entry, or 0 if no key has a history.</summary>
+    /// <summary>The etcd revision after the entry's changes, or 0 if no key has a history.</summary>
     public long RevisionAfter => IsEnabled ? Revision + (_row is null ? 0 : 1) : 0;
 
     private long Revision => _state?.Revision ?? EtcdHistoryRow.RevisionsOf(_newest!.Revisions).Mod;
@@ -42,6 +47,18 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     {
         if (!Covers(key) || _current.ContainsKey(key)) return;
         _current[key] = records.FindUnwritten(key, PreviousRoom) is { } stored ? PreviousOf(stored) : null;
+    }
+
+    /// <summary>Notes what a key that the entry puts had in etcd.</summary>
+    public void Import(byte[] key, EtcdOrigin origin) => (_origins ??= new(KeyComparer.Instance))[key] = origin;
+
+    /// <summary>Plans an <see cref="EtcdImportOperations.Raise"/>. It takes effect after the entry's changes.</summary>
+    public void Raise(long revision)
+    {
+        ReadState();
+        var compacted = records.FindSystem(EtcdHistoryRow.CompactedKey)?.Value;
+        if (compacted is null || revision > BinaryPrimitives.ReadInt64LittleEndian(compacted))
+            _raised = Math.Max(_raised, revision);
     }
 
     /// <summary>Returns a record as the row will keep it. It must have been read with <see cref="PreviousRoom"/>.</summary>
@@ -62,7 +79,7 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
         if ((deleted is not null || _current.TryGetValue(key, out previous)) && (isLive || previous is not null))
         {
             var next = Revision + 1;
-            if (isLive) info = info with { Revisions = new KeyRevisions(previous?.CreateRevision ?? next, next, (previous?.Version ?? 0) + 1) };
+            if (isLive) info = info with { Revisions = RevisionsOf(key, previous, next) };
             var record = new HistoryRecord(info.Revision.ToWire(), info.Revisions.Create, next, info.Revisions.Version, info.Lease, isLive ? value : null);
             if (deleted is null) _current[key] = isLive ? record : null;
             _row ??= new EtcdHistoryRowWriter(entry.Version.Index, hasParts: _state is not null);
@@ -70,8 +87,32 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
         }
     }
 
-    /// <summary>Writes the row, if a key has changed.</summary>
+    /// <summary>Writes the row if a key has changed, and then raises the revision.</summary>
     public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
+    {
+        WriteRow(store, entry);
+        if (_raised > RevisionAfter)
+        {
+            // This also turns the history on, so that a listener that starts later continues here.
+            EtcdHistoryRow.PutState(store, entry, RevisionState.At(_raised, entry.Version.Index));
+        }
+        else if (_raised > 0)
+        {
+            var info = new RecordInfo(entry.Revision, 0, IsTombstone: false);
+            var value = EtcdHistoryRow.CompactedAt(_raised);
+            store.PutSystem(entry.Version.Index, EtcdHistoryRow.CompactedKey, value, info);
+        }
+    }
+
+    /// <summary>An origin can neither put the creation into the future, nor lower the version.</summary>
+    private KeyRevisions RevisionsOf(byte[] key, HistoryRecord? previous, long next)
+    {
+        var (created, version) = _origins?.GetValueOrDefault(key) ?? default;
+        created = created > 0 ? Math.Min(created, next) : previous?.CreateRevision ?? next;
+        return new KeyRevisions(created, next, Math.Max(version, (previous?.Version ?? 0) + 1));
+    }
+
+    private void WriteRow(IRecordWriter store, in CommittedEntry entry)
     {
         if (_row is null) return;
         _row.Put(store, entry, Revision + 1);
@@ -82,9 +123,14 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     private bool Covers(ReadOnlySpan<byte> key)
     {
         if (!EtcdKeys.Contains(key)) return false;
-        if (_isRead) return IsEnabled;
+        ReadState();
+        return IsEnabled;
+    }
+
+    private void ReadState()
+    {
+        if (_isRead) return;
         (_newest, _isRead) = (records.FindSystem(EtcdHistoryRow.NewestKey), true);
         _state = RevisionState.Of(_newest?.Value, records.Applied);
-        return IsEnabled;
     }
 }

@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Etcd.StateMachine;
 /// on them without the topology.
 /// <code>u64 recoveries, u8 2, u64 revision, u64 floor</code>
 /// </summary>
-/// <param name="Floor">The revision to which a restore or a forced recovery has jumped, or 0. It has no row.</param>
+/// <param name="Floor">Where a restore, import or forced recovery has jumped, or 0. It has no row.</param>
 /// <param name="Recoveries">The number of the partition's last forced recovery.</param>
 internal readonly record struct RevisionState(long Revision, long Floor, ulong Recoveries)
 {

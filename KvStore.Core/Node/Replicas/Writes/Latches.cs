@@ -20,7 +20,7 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// different keys share their syncs.
 /// </para>
 /// <para>
-/// The end of a lease and the deletion of a range count as writes to all etcd keys.
+/// The end of a lease, the deletion of a range and a raise of the revision count as writes to all etcd keys.
 /// A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
 /// A latch also waits for each system write in the log, because every call may read the revision of the last compaction. Otherwise a compaction at 2 would
 /// follow one at 4 that is not applied yet, and undo it.
@@ -124,6 +124,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         foreach (var operation in EntryOperations.Of(write))
         {
             if (operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange) return true;
+            if (operation.Kind == EtcdImportOperations.Raise) return true;
             if (ChangesKey(operation) && latch.DependsOn(operation.Key)) return true;
         }
 
@@ -137,7 +138,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         var ranges = new List<KeyRange>();
         foreach (var operation in EntryOperations.Of(write.Payload))
         {
-            if (operation.Kind == WriteKind.Revoke) return null;
+            if (operation.Kind is WriteKind.Revoke or EtcdImportOperations.Raise) return null;
             if (ChangesKey(operation)) ranges.Add(KeyRange.OfKey(operation.Key));
         }
 
