@@ -46,6 +46,15 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
     /// <summary>Whether a response of etcd has said that it lacks keys.</summary>
     public bool IsEtcdResponsePartial { get; private set; }
 
+    /// <summary>Gets the revision in each header of a response of etcd, as an <see cref="EtcdNumber"/>.</summary>
+    public Action<long>? OnEtcdHeader { get; init; }
+
+    /// <summary>Gets the records before the offset, unless <see cref="HasUnreadLines"/>.</summary>
+    public Action<JsonRecord>? OnSkipped { get; init; }
+
+    /// <summary>Whether the lines before the offset were passed over unread.</summary>
+    public bool HasUnreadLines { get; private set; }
+
     private static ReadOnlySpan<byte> ByteOrderMark => [0xEF, 0xBB, 0xBF];
 
     /// <summary>The first record that begins at or after an offset; null if there is none. Call it once, before <see cref="NextAsync"/>.</summary>
@@ -53,9 +62,11 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
     public async Task<JsonRecord?> FirstAsync(long offset, CancellationToken cancellation)
     {
         // Lines are passed over unread, so that an offset can also lead past a broken one. In a list, only reading it tells how deep the offset lies.
-        if (offset > 0 && await PeekAsync(cancellation) != '[' && !await IsAtResponseAsync(cancellation)) await _text.SkipToAsync(offset, cancellation);
+        HasUnreadLines = offset > 0 && await PeekAsync(cancellation) != '[' && !await IsAtResponseAsync(cancellation);
+        if (HasUnreadLines) await _text.SkipToAsync(offset, cancellation);
         var record = await NextAsync(cancellation);
-        while (record is not null && Position < offset) record = await NextAsync(cancellation);
+        for (; record is { } skipped && Position < offset; record = await NextAsync(cancellation))
+            OnSkipped?.Invoke(skipped);
         return record;
     }
 
@@ -130,6 +141,7 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
         var length = await ValueAsync(cancellation);
         var name = _text.Bytes.Span[1..(length - 1)];
         var (isList, isMore) = (name.SequenceEqual("kvs"u8), name.SequenceEqual("more"u8));
+        var isHeader = name.SequenceEqual("header"u8);
         if (!IsResponseField(name))
             throw _text.Failure($"a response of etcd has no field \"{JsonFields.Shown(Encoding.UTF8.GetString(name))}\": header, kvs, more, count");
         _text.Advance(length);
@@ -144,7 +156,9 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
         }
 
         IsEtcdResponsePartial |= isMore && first == 't';
-        _text.Advance(await ValueAsync(cancellation));
+        length = await ValueAsync(cancellation);
+        if (isHeader) OnEtcdHeader?.Invoke(EtcdNumber.OfHeader(_text.Bytes[..length]));
+        _text.Advance(length);
         _place = Place.BehindField;
     }
 

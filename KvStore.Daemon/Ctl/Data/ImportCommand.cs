@@ -97,16 +97,18 @@ internal sealed class ImportCommand : CtlCommand
 
             await using var stamped = await undo.Context.ReconnectAsync(client);
             var records = new ImportRecords(format, prefix, () => Math.Max(startMs, BulkWriter.NowMs(stamped)));
+            var move = records.Export is { } export ? new EtcdMove(client, export, prefix, mode, context) : null;
             writer = new BulkWriter(stamped, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
                 History = history.For(undo),
+                BeforeBatch = move is null ? null : move.RaiseAsync,
                 Existing = existing,
             };
             await using (writer)
             {
                 return format is ImportFormat.Env or ImportFormat.Dotenv
                     ? await ImportVariablesAsync(input.Stream, prefix, format == ImportFormat.Dotenv, writer, undo)
-                    : await ImportAsync(input.Stream, records, parse, writer, undo);
+                    : await ImportAsync(input.Stream, records, move, parse, writer, undo);
             }
         }
         catch (KvException e)
@@ -185,7 +187,7 @@ internal sealed class ImportCommand : CtlCommand
     /// <param name="valueless">Null if records without values need not be held back.</param>
     private static async Task CopyAsync(
         JsonRecordReader reader, long offset, ImportRecords records, ValuelessRecords? valueless, BulkWriter writer,
-        CancellationToken interrupted)
+        EtcdMove? move, CancellationToken interrupted)
     {
         var next = await reader.FirstAsync(offset, interrupted);
         for (; next is { } record; next = await reader.NextAsync(interrupted))
@@ -194,7 +196,8 @@ internal sealed class ImportCommand : CtlCommand
             if (valueless is { Count: > 0 } && !records.LacksEtcdValues)
                 await valueless.WriteAsync(WriteCondition.None);
             if (decoded is not { } put) continue;
-            if (valueless is not null && records.LacksEtcdValues) valueless.Hold(put.Key, reader.Position);
+            if (move is not null) put = await move.OperationOfAsync(put);
+            if (valueless is not null && records.LacksEtcdValues) valueless.Hold(put, reader.Position);
             else await writer.AddAsync(put, reader.Position);
         }
 
@@ -203,7 +206,7 @@ internal sealed class ImportCommand : CtlCommand
     }
 
     private async Task<int> ImportAsync(
-        Stream input, ImportRecords records, ParseResult parse, BulkWriter writer, UndoOffer undo)
+        Stream input, ImportRecords records, EtcdMove? move, ParseResult parse, BulkWriter writer, UndoOffer undo)
     {
         var context = undo.Context;
         var (offset, allowsEmpty) = (parse.GetValue(_offset) ?? 0, parse.GetValue(_allowEmpty));
@@ -214,7 +217,7 @@ internal sealed class ImportCommand : CtlCommand
         try
         {
             using (new Progress(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
-                await CopyAsync(reader, offset, records, valueless, writer, context.Interrupted);
+                await CopyAsync(reader, offset, records, valueless, writer, move, context.Interrupted);
 
             canContinue = false;
             if (reader.Position < offset)
@@ -225,7 +228,8 @@ internal sealed class ImportCommand : CtlCommand
                 context.Say($"kvctl: all values were empty, so existing keys were kept: {ValuelessRecords.Advice}");
             if (records.LooksLikeConsul)
                 context.Say("kvctl: all values look like base64, but are stored as text. --format consul decodes them");
-            Print(new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged), undo);
+            var done = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
+            Print(move is null ? done : await move.FinishAsync(done, reader.HasUnreadLines), undo);
             return valueless is not null && writer.Kept > 0 ? ExitCode.Partial : ExitCode.Done;
         }
         catch (FormatException e)

@@ -16,6 +16,8 @@ internal sealed class ImportPlan(ImportFormat? format, byte[] prefix, bool ifAbs
         await using var client = await context.ConnectToAllAsync();
         var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
         var wanted = await LoadAsync(input, records);
+        if (records.Export is { } export)
+            await new EtcdMove(client, export, prefix, WriteMode.Strong, context).PlanAsync();
         var plan = new KeyPlan(detail) { ReplacesLeased = true };
         await plan.ReadAsync(client, wanted.Select(put => put.Key), context);
         foreach (var put in wanted) plan.Want(put, replaces: !ifAbsent && (allowsEmpty || !records.LacksEtcdValues));

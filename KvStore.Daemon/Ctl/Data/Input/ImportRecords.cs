@@ -44,6 +44,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     private bool _mayBeConsul = stated is null;
     private bool _hasEncodedValue;
 
+    /// <summary>Null unless the keys go to the etcd listener.</summary>
+    public EtcdExport? Export { get; private init; } = prefix.AsSpan().StartsWith(EtcdKeys.Prefix) ? new() : null;
+
     /// <summary>Records that were left out because they have expired. Writing one would delete what its key has now.</summary>
     public long Expired { get; private set; }
 
@@ -67,7 +70,11 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     public static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();
 
     public JsonRecordReader ReaderOf(Stream input) =>
-        new(input, MaxBytes, "{\"key\":\"k\",\"value\":\"v\"}", opensEtcdResponses: stated is null or ImportFormat.Etcd);
+        new(input, MaxBytes, "{\"key\":\"k\",\"value\":\"v\"}", opensEtcdResponses: stated is null or ImportFormat.Etcd)
+        {
+            OnEtcdHeader = Export is null ? null : Export.AddHeader,
+            OnSkipped = Export is null ? null : new ImportRecords(stated, prefix, nowMs) { Export = Export }.Skip,
+        };
 
     /// <summary>Null if the record is left out.</summary>
     /// <exception cref="FormatException">It names the line and the cause.</exception>
@@ -77,6 +84,19 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         ImportFormat.Consul => FromConsul(fields),
         _ => FromKvd(fields, record.IsInArray),
     });
+
+    /// <summary>Adds a record before the offset to the <see cref="Export"/>.</summary>
+    private void Skip(JsonRecord record)
+    {
+        try
+        {
+            PutOf(record);
+        }
+        catch (FormatException)
+        {
+            // An offset may lead past a bad record.
+        }
+    }
 
     private ImportFormat Recognise(JsonElement record, bool isInEtcdResponse)
     {
@@ -163,6 +183,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         }
 
         var put = Put(key, value);
+        Export?.AddRecord(put.Key, record, isLeased);
         _hasEtcdValue |= value.Length > 0;
         if (!isLeased) return put;
         Leased++;

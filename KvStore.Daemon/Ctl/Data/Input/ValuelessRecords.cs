@@ -14,7 +14,7 @@ internal sealed class ValuelessRecords(BulkWriter writer)
     private const int MaxBytes = 64 << 20;
     private const int BytesPerRecord = 64;
 
-    private readonly Queue<(ReadOnlyMemory<byte> Key, long Position)> _held = [];
+    private readonly Queue<(WriteOperation Put, long Position)> _held = [];
     private long _bytes;
 
     public int Count => _held.Count;
@@ -23,16 +23,16 @@ internal sealed class ValuelessRecords(BulkWriter writer)
     public long? Position => _held.TryPeek(out var first) ? first.Position : null;
 
     /// <exception cref="FormatException">There are too many.</exception>
-    public void Hold(ReadOnlyMemory<byte> key, long position)
+    public void Hold(in WriteOperation put, long position)
     {
-        _held.Enqueue((key, position));
-        _bytes += key.Length + BytesPerRecord;
+        _held.Enqueue((put, position));
+        _bytes += put.Key.Length + BytesPerRecord;
         if (_bytes > MaxBytes) throw new FormatException($"none of the first {Count} keys has a value: {Advice}");
     }
 
     public async ValueTask WriteAsync(WriteCondition condition)
     {
         while (_held.TryDequeue(out var record))
-            await writer.AddAsync(new WriteOperation(WriteKind.Put, record.Key, Condition: condition), record.Position);
+            await writer.AddAsync(record.Put with { Condition = condition }, record.Position);
     }
 }

@@ -19,9 +19,17 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
             "keys skipped because they have a lease, in etcd or in the output of a scan")
         .Add("flags_dropped", Shape.Count, import => import.Flagged,
             "records of Consul whose flags were not 0; kvd stores no flags")
+        .Add("least_etcd_revision", Shape.Count.OrNull(), import => import.EtcdRevision,
+            "from etcd into {etcd}: the least revision afterwards; null if revisions may have gone back")
+        .Add("surplus", Shape.Count.OrNull(), import => import.Surplus,
+            "from etcd into {etcd}: keys under the prefix that the input lacks; null if they were not counted")
         .Add("change_id", Shape.Text.OrNull(), import => import.ChangeId, CommandDocument.IdMeaning);
 
     public string? ChangeId { get; init; }
+
+    public long? EtcdRevision { get; init; }
+
+    public long? Surplus { get; init; }
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
@@ -29,7 +37,8 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
         $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; existing keys skipped: {HumanText.Count(Kept)}")}.\n"
         + Line("Records skipped because they have expired", Expired)
         + Line("Keys skipped because they have a lease", Leased)
-        + Line("Records that lost their Consul flags", Flagged);
+        + Line("Records that lost their Consul flags", Flagged)
+        + (EtcdRevision is { } revision ? $"The etcd revision is now at least {revision}.\n" : "");
 
     public static string JsonSchema() => s_fields.JsonSchema(Schema, "A completed import.");
 

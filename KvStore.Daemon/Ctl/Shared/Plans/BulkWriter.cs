@@ -53,6 +53,9 @@ internal sealed class BulkWriter(
         /// <summary>Whether an attempt may have written the operations.</summary>
         public bool IsUncertain { get; set; }
 
+        /// <summary>Whether it has an operation that a fast write cannot have.</summary>
+        public bool NeedsStrong { get; set; }
+
         public bool HasCapacityFor(in WriteOperation put, int cost) =>
             Operations.Count < Limits.BatchOperations && Operations.Bytes + put.Key.Length + put.Value.Length <= BatchBytes
             && Cost + cost <= HistoryPolicy.BaselineBytes;
@@ -72,6 +75,9 @@ internal sealed class BulkWriter(
 
     /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
     public Action<byte[]>? OnConflict { get; init; }
+
+    /// <summary>Runs before each batch is sent, within the call that adds or flushes records.</summary>
+    public Func<Task>? BeforeBatch { get; init; }
 
     /// <summary>Records that were written.</summary>
     public long Written => Interlocked.Read(ref _written);
@@ -104,6 +110,7 @@ internal sealed class BulkWriter(
         var batch = _filling[partition] ??= Begin(position);
         var operations = batch.Operations;
         batch.Cost += cost;
+        batch.NeedsStrong |= put.Kind == EtcdImportOperations.Put;
         _waitingBytes -= operations.Bytes;
         operations.Add(keepsExisting ? put with { Condition = WriteCondition.IfAbsent } : put);
         _waitingBytes += operations.Bytes;
@@ -168,6 +175,7 @@ internal sealed class BulkWriter(
     /// <summary>Encoding and compressing a batch takes about as long as reading its records, so another thread does it.</summary>
     private async Task SendAsync(ushort partition, Batch batch)
     {
+        if (BeforeBatch is not null) await BeforeBatch();
         await _slots.WaitAsync(interrupted);
         var before = _last[partition];
         var started = (IsSorted ? _started : Task.CompletedTask)
@@ -229,7 +237,8 @@ internal sealed class BulkWriter(
     {
         try
         {
-            return await client.BatchAsync(batch.Operations, mode, hasId: !IsSorted, interrupted);
+            var needed = batch.NeedsStrong ? WriteMode.Strong : mode;
+            return await client.BatchAsync(batch.Operations, needed, hasId: !IsSorted, interrupted);
         }
         catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
         {
@@ -258,7 +267,7 @@ internal sealed class BulkWriter(
                 // After a lost reply, the condition fails because of this very write.
                 var isDone = write.Kind == WriteKind.Delete ? !stored.Found
                     : stored is { Found: true, Lease: 0 } && (stored.ExpiresAtMs ?? 0) == write.ExpiresAtMs
-                    && stored.Value.Span.SequenceEqual(write.Value.Span);
+                    && stored.Value.Span.SequenceEqual(EtcdImportOperations.StoredValue(write.Kind, write.Value.Span));
                 if (isDone) done++;
                 if (!holds[^1] && !isDone) OnConflict?.Invoke(write.Key.ToArray());
             }

@@ -19,7 +19,7 @@ internal sealed class ImportFormatTests
 
     [TestCase(Consul, "", "app/\t\napp/greeting\thello\n", "Records written: 2.\nRecords that lost their Consul flags: 1.\n")]
     [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys skipped because they have a lease: 1.\n")]
-    [TestCase(Etcd, "--format etcd --prefix {etcd}", "{etcd}/e\t\n{etcd}/g\thello\n",
+    [TestCase(Etcd, "--format etcd --prefix old:", "old:/e\t\nold:/g\thello\n",
         "Records written: 2.\nKeys skipped because they have a lease: 1.\n")]
     [TestCase("{'schema':'kvd.scan/1','key':'a','value':'1','lease':'00000000000000ab'}{'schema':'kvd.scan/1','key':'b','value':'2','lease':null}", "",
         "b\t2\n", "Records written: 1.\nKeys skipped because they have a lease: 1.\n")]

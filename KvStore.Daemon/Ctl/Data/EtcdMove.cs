@@ -1,0 +1,131 @@
+using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Data.Queries;
+using KvStore.Daemon.Ctl.Shared.Documents;
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Data;
+
+/// <summary>Continues the revisions of an etcd whose keys are imported into {etcd}.</summary>
+/// <remarks>
+/// The revision rises before each batch, because a header may follow its records, and an import may stop anywhere.
+/// If it cannot rise, the keys are imported with a warning, because earlier releases have accepted such imports.
+/// </remarks>
+internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix, WriteMode mode, CtlContext context)
+{
+    /// <summary>
+    /// A client that has seen revision R resumes at R + 1. That must be compacted, because no event tells it that the
+    /// keys with a lease are gone.
+    /// </summary>
+    private const int ResumeMargin = 2;
+
+    /// <summary>A restore continues above so many revisions, unless its clock is wrong.</summary>
+    private const long OrdinaryRevisions = 1_000_000_000_000;
+
+    private long _raised;
+    private bool _cannotRaise;
+    private bool _lacksMajority;
+
+    private bool HasLevel => client.KnownTopology!.Level.Number >= FeatureLevel.EtcdImports;
+
+    /// <summary>The end of each lease may take another revision in etcd, after the export.</summary>
+    private long FinalRevision => export.Revision + export.LeasedKeys + ResumeMargin;
+
+    /// <summary>Returns the operation that writes the record that was read last.</summary>
+    public async ValueTask<WriteOperation> OperationOfAsync(WriteOperation put)
+    {
+        if (_raised == 0) await RaiseAsync();
+        var keepsOrigin = export.Revision > 0 && HasLevel && !_lacksMajority;
+        return keepsOrigin ? EtcdImportOperations.WithOrigin(put, export.LastOrigin) : put;
+    }
+
+    /// <summary>Raises the revision above all that were read so far.</summary>
+    public Task RaiseAsync() => RaiseAsync(export.Revision + ResumeMargin);
+
+    /// <summary>Ends the move after the last write, and adds what it has done to the result.</summary>
+    public async Task<ImportDocument> FinishAsync(ImportDocument result, bool hasUnreadLines)
+    {
+        if (!export.IsPresent) return result;
+        await RaiseAsync(FinalRevision);
+        if (result.Kept > 0) context.Say("kvctl: the existing keys that were skipped keep their own revisions");
+        var isRaised = _raised > 0 && !_cannotRaise && export is { HasHeaderRevision: true, HasInvalidNumber: false };
+        return result with { EtcdRevision = isRaised ? _raised : null, Surplus = await ReportAsync(hasUnreadLines) };
+    }
+
+    /// <summary>Says what an import of the input would do, and writes nothing.</summary>
+    public async Task PlanAsync()
+    {
+        if (!export.IsPresent) return;
+        if (MayRaise()) context.Say($"kvctl: the import would ask for an etcd revision of at least {FinalRevision}");
+        await ReportAsync(hasUnreadLines: false);
+    }
+
+    private bool MayRaise()
+    {
+        if (export.Revision == 0 || _cannotRaise) return false;
+        if (HasLevel) return true;
+        GiveUp(
+            $"the cluster is below feature level {FeatureLevel.EtcdImports}",
+            "Upgrade all nodes, run 'sudo kvctl cluster finalize-upgrade', and import again");
+        return false;
+    }
+
+    private async Task RaiseAsync(long revision)
+    {
+        if (revision <= _raised || !MayRaise()) return;
+        using var batch = new WriteBatch();
+        batch.Add(EtcdImportOperations.RaiseTo(revision));
+
+        // A fast import must not wait for a majority that was missing from its start.
+        var isOptional = mode == WriteMode.Fast && _raised == 0;
+        try
+        {
+            await (isOptional ? SendAsync() : context.Retry.RunAsync(_ => SendAsync(), context.Interrupted));
+            _raised = revision;
+        }
+        catch (KvException failure) when (failure.Code == KvError.Unauthorized)
+        {
+            GiveUp("the token may not write all of {etcd}", "Import again with 'sudo kvctl' on the host of a node");
+        }
+        catch (KvException failure) when (isOptional && failure.Code != KvError.Cancelled)
+        {
+            _lacksMajority = true;
+            GiveUp($"a strong write has failed: {failure.Message}", "Import again with --strong");
+        }
+
+        Task<WriteResult> SendAsync() => client.BatchAsync(batch, WriteMode.Strong, context.Interrupted).AsTask();
+    }
+
+    private void GiveUp(string cause, string remedy)
+    {
+        _cannotRaise = true;
+        Warn(cause, remedy);
+    }
+
+    private void Warn(string cause, string remedy) => context.Say(
+        $"kvctl: revisions may go back, and the order of creation may be lost, because {cause}. "
+        + $"A resumed watch may then miss changes, and fencing numbers may fall. {remedy}");
+
+    /// <summary>Names the faults of the input, and the surplus keys. Returns their number if it is known.</summary>
+    private async Task<long?> ReportAsync(bool hasUnreadLines)
+    {
+        const string remedy = "Import the unchanged output of 'etcdctl get -w json'";
+        if (export.HasInvalidNumber) Warn("a revision or version is no whole number from 0 to 2^59", remedy);
+        else if (!export.HasHeaderRevision) Warn("the input has no header with a revision", remedy);
+
+        var restored = new RestoreState(BulkWriter.NowMs(client), IsFinished: true).FirstEtcdRevision;
+        if (export.Revision > Math.Max(restored, OrdinaryRevisions))
+        {
+            context.Say($"kvctl: a restore into a new cluster would continue at revision {restored}, below the "
+                + "input's. After a restore, raise it by importing {\"header\":{\"revision\":NUMBER}}");
+        }
+
+        var obstacle = _lacksMajority ? "that needs a majority"
+            : hasUnreadLines ? "--offset has skipped lines: --plan names them"
+            : null;
+        if (obstacle is null) return await new SurplusKeys(client, export, context).ReportAsync(prefix);
+        context.Say($"kvctl: cannot look for surplus keys, because {obstacle}");
+        return null;
+    }
+}

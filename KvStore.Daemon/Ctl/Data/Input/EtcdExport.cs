@@ -1,0 +1,69 @@
+using System.IO.Hashing;
+using System.Text.Json;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Undo;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Data.Input;
+
+/// <summary>What the input of an import has told so far about the etcd that it comes from.</summary>
+internal sealed class EtcdExport
+{
+    private readonly HashSet<ulong> _keyHashes = [];
+
+    /// <summary>Whether the input had a header or a record of etcd.</summary>
+    public bool IsPresent { get; private set; }
+
+    /// <summary>Only a header tells of deletions after the newest record.</summary>
+    public bool HasHeaderRevision { get; private set; }
+
+    public bool HasInvalidNumber { get; private set; }
+
+    /// <summary>The highest valid revision of all headers and records, or 0.</summary>
+    public long Revision { get; private set; }
+
+    public long LeasedKeys { get; private set; }
+
+    /// <summary>What all stored keys without a lease begin with. Null if there are none.</summary>
+    public ReadOnlyMemory<byte>? CommonPrefix { get; private set; }
+
+    /// <summary>The origin of the last record.</summary>
+    public EtcdOrigin LastOrigin { get; private set; }
+
+    /// <summary>Whether the input had a stored key, without a lease.</summary>
+    public bool Has(ReadOnlySpan<byte> key) => _keyHashes.Contains(XxHash3.HashToUInt64(key));
+
+    public void AddHeader(long revision)
+    {
+        HasHeaderRevision |= revision != 0;
+        AddRevision(revision);
+    }
+
+    public void AddRecord(ReadOnlyMemory<byte> key, JsonElement record, bool isLeased)
+    {
+        var created = Valid(EtcdNumber.Of(record, "create_revision"u8));
+        LastOrigin = new EtcdOrigin(created, Valid(EtcdNumber.Of(record, "version"u8)));
+        AddRevision(created);
+        AddRevision(EtcdNumber.Of(record, "mod_revision"u8));
+        if (isLeased)
+        {
+            LeasedKeys++;
+            return;
+        }
+
+        _keyHashes.Add(XxHash3.HashToUInt64(key.Span));
+        CommonPrefix = RecordedCommand.CommonPrefix(CommonPrefix ?? key, key);
+    }
+
+    private void AddRevision(long revision)
+    {
+        IsPresent = true;
+        Revision = Math.Max(Revision, Valid(revision));
+    }
+
+    private long Valid(long number)
+    {
+        HasInvalidNumber |= number == EtcdNumber.Invalid;
+        return Math.Max(0, number);
+    }
+}
