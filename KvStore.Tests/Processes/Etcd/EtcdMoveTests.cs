@@ -1,3 +1,6 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Tests.Systemd;
 using NUnit.Framework;
 using Shouldly;
@@ -33,6 +36,73 @@ internal sealed class EtcdMoveTests
         var read = $"etcdctl --endpoints {url} --cacert ca.pem --user \"shop:$secret\" get --prefix /shop/";
         cluster.RunAsOperator(_directory, page.Credentials() + page["login.sh"].Replace("https://host1:2379", url) + read)
             .ShouldBe("OK\n/shop/größe\ntwo\nlines\n/shop/motd\nhello");
+
+        // Any token may import its own keys, but only one for the whole keyspace may end the watches of others.
+        var import = $"etcdctl --endpoints {source.Url} get /shop/ --prefix -w json | "
+            + "command kvctl import --format etcd --prefix '{etcd}' - 2>&1 --token-file ";
+        cluster.RunAsOperator(_directory, import + "shop.token")
+            .ShouldMatch("(?s)may not write all of.*not in the input: .*/shop/motd.*Records written: 1");
+        cluster.RunAsOperator(_directory, $"kvctl token create all --prefix '{{etcd}}' > all.token\n{import}all.token")
+            .ShouldContain("The etcd revision is now");
+    }
+
+    [Test]
+    public async Task Revisions_rise_across_the_how_tos_move_and_its_way_back()
+    {
+        using var source = new RealEtcd();
+        using var cluster = new KvdCluster(ClusterOptions.Etcd);
+        using var etcd = new EtcdClient(source.Url);
+        using var kvd = cluster.Etcd();
+        foreach (var key in (string[])["k/c", "k/old", "k/a", "k/b \"\n", "k/c"]) await etcd.PutAsync(key, "\0\n");
+        await etcd.PutAsync("k/session", "once", await etcd.GrantAsync());
+        Run("leased.sh").ShouldBe("k/session");
+        Run("copy.sh", "compare.sh").ShouldEndWith("equal");
+
+        await etcd.SendAsync(Delete("k/old"));
+        Run("exec 2>&1", "copy.sh").ShouldMatch("not in the input: .*k/old");
+        Run("compare.sh", "echo status $?").ShouldBe("> [\"k/old\"]\nstatus 1");
+        for (var n = 0; n < 30; n++) await etcd.PutAsync("k/a");
+        await MoveAsync(etcd, kvd, "empty.sh", "copy.sh");
+
+        await kvd.SendAsync(Delete("k/c"));
+        await kvd.PutAsync("k/other-session", "once", await kvd.GrantAsync());
+        for (var n = 0; n < 30; n++) await kvd.PutAsync("k/0", new string('x', 200_000));
+        Run("back-save.sh", "back-copy.sh", "echo status $?").ShouldEndWith("status 1");
+        (await etcd.GetAsync("k/c")).ShouldNotBeNull();
+        await MoveAsync(kvd, etcd, "back-save.sh", "back-count.sh", "back-copy.sh");
+
+        async Task MoveAsync(EtcdClient from, EtcdClient to, params string[] steps)
+        {
+            var fence = FenceOf(from);
+            var before = await from.SendAsync(Range("k/*"));
+            Run([.. steps, "compare.sh"]).ShouldEndWith("equal");
+
+            var after = (await to.SendAsync(Range("k/*"))).Kvs;
+            ByCreation(after).ShouldBe(ByCreation(before.Kvs.Where(record => record.Lease == 0)));
+            after.ShouldAllBe(record => record.ModRevision > before.Header.Revision);
+            using var resumed = (await to.WatchAsync(Watch("k/*", before.Header.Revision + 1))).Stream;
+            (await resumed.NextAsync()).CompactRevision.ShouldBeGreaterThan(before.Header.Revision);
+            FenceOf(to).ShouldBeGreaterThan(fence);
+        }
+
+        long FenceOf(EtcdClient store) => long.Parse(
+            Run($"{(store == kvd ? "on_kvd" : "on_etcd")} lock job printenv ETCD_LOCK_REV"),
+            CultureInfo.InvariantCulture);
+
+        // A step is a script of the how-to, or a command. Only copy.sh takes its endpoint from the environment.
+        string Run(params string[] steps)
+        {
+            var page = new HowTo("move-from-etcd.md");
+            var scripts = steps.Prepend("stores.sh").Select(step =>
+                step == "copy.sh" ? $"(export ETCDCTL_ENDPOINTS={source.Url}\n{page[step]})"
+                : step.EndsWith(".sh", StringComparison.Ordinal) ? page[step]
+                : step);
+            return cluster.RunAsOperator(_directory, string.Join('\n', scripts)
+                .Replace("http://old1:2379", source.Url).Replace("http://host1:2379", cluster.EtcdUrl(1)));
+        }
+
+        static IEnumerable<(ByteString, ByteString)> ByCreation(IEnumerable<KeyValue> records) =>
+            records.OrderBy(record => record.CreateRevision).Select(record => (record.Key, record.Value));
     }
 
     [Test]
