@@ -4,6 +4,7 @@ using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
 
@@ -88,13 +89,22 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
         {
             GiveUp("the token may not write all of {etcd}", "Import again with 'sudo kvctl' on the host of a node");
         }
+        catch (KvException failure) when (failure.Code == KvError.NotFound)
+        {
+            GiveUp("no etcd listener has started", "Set etcd.listen on a node, restart it, and import again");
+        }
         catch (KvException failure) when (isOptional && failure.Code != KvError.Cancelled)
         {
             _lacksMajority = true;
             GiveUp($"a strong write has failed: {failure.Message}", "Import again with --strong");
         }
 
-        Task<WriteResult> SendAsync() => client.BatchAsync(batch, WriteMode.Strong, context.Interrupted).AsTask();
+        async Task<WriteResult> SendAsync()
+        {
+            // This fails if the history is off. A raise would turn it on, and so forbid times to live under {etcd}.
+            if (_raised == 0) await client.HistoryAsync(new HistoryRequest(EtcdKeys.All, 0), context.Interrupted);
+            return await client.BatchAsync(batch, WriteMode.Strong, context.Interrupted);
+        }
     }
 
     private void GiveUp(string cause, string remedy)

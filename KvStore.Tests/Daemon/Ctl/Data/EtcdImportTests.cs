@@ -152,6 +152,18 @@ internal sealed class EtcdImportTests
         Stored.Kvs.Select(record => record.CreateRevision).ShouldBe([20, 30, 40]);
     }
 
+    [Test]
+    public async Task Without_a_listener_the_import_warns_and_times_to_live_keep_working()
+    {
+        await _gateway.DisposeAsync();
+        _gateway = new SimGateway();
+        var run = await ImportAsync(Export);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Error.ShouldMatch($"{Warning}.*etcd.listen");
+        (await _gateway.RunAsync("get", "{etcd}k/a")).Out.ShouldBe("1\n");
+        (await _gateway.RunAsync("put", "{etcd}k/t", "v", "--ttl", "1h")).Code.ShouldBe(ExitCode.Done);
+    }
+
     [TestCase(Export, "other/")]
     [TestCase("{'key':'k/a','value':'1'}", "{etcd}")]
     public async Task Other_imports_leave_the_history_alone(string input, string prefix)
