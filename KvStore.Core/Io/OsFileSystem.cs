@@ -101,7 +101,7 @@ public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = 
                 : Error("flock", path, errno);
         }
 
-        return descriptor;
+        return new HeldLock(descriptor);
     }
 
     internal static DiskException LastError(string call, string path) => Error(call, path, Marshal.GetLastPInvokeError());
@@ -135,6 +135,16 @@ public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = 
             var failure = Error("open", path, errno);
             var mayWait = isForWriter && errno is Native.TooManyFiles or Native.TooManyFilesOnHost;
             if (!mayWait || waitForDescriptor?.Invoke(failure) != true) throw failure;
+        }
+    }
+
+    /// <summary>Closing is not enough: between its fork and its exec, a child shares the descriptor, and the lock.</summary>
+    private sealed class HeldLock(FileDescriptor descriptor) : IDisposable
+    {
+        public void Dispose()
+        {
+            if (!descriptor.IsClosed) _ = Native.Lock(descriptor, Native.Unlock);
+            descriptor.Dispose();
         }
     }
 }

@@ -109,6 +109,17 @@ public sealed class OsFileSystemTests
     }
 
     [Test]
+    public async Task A_lock_ends_while_child_processes_start()
+    {
+        var children = Task.Run(() =>
+        {
+            for (var i = 0; i < 30; i++) new Processes.ProcessRunner("true").Run();
+        });
+        while (!children.IsCompleted) Should.NotThrow(() => _fileSystem.Lock(At("lock")).Dispose());
+        await children;
+    }
+
+    [Test]
     public void A_lock_is_held_once()
     {
         var held = _fileSystem.Lock(At("lock"));
