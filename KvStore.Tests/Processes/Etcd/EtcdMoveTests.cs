@@ -92,9 +92,10 @@ internal sealed class EtcdMoveTests
         // A step is a script of the how-to, or a command. Only copy.sh takes its endpoint from the environment.
         string Run(params string[] steps)
         {
-            var page = new HowTo("move-from-etcd.md");
+            var (page, reference) = (new HowTo("move-from-etcd.md"), new HowTo("../reference/etcd-move.md"));
             var scripts = steps.Prepend("stores.sh").Select(step =>
                 step == "copy.sh" ? $"(export ETCDCTL_ENDPOINTS={source.Url}\n{page[step]})"
+                : step == "leased.sh" || step.StartsWith("back-", StringComparison.Ordinal) ? reference[step]
                 : step.EndsWith(".sh", StringComparison.Ordinal) ? page[step]
                 : step);
             return cluster.RunAsOperator(_directory, string.Join('\n', scripts)
