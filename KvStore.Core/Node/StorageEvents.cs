@@ -72,8 +72,7 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
 
     public void OnSync(long durationNs, int records, int bytes)
     {
-        // Heartbeats carry microseconds, and 0 would say that there was no sync.
-        context.SyncTimes.Add(Math.Max(durationNs, 1_000), context.NowNs);
+        context.SyncTimes.Add(durationNs, context.NowNs);
         context.SlowSyncs.Add(durationNs, bytes, context.NowNs);
         context.Observer.OnSync(durationNs, records, bytes);
         if (_isOpen) context.Storage().NoteLogged(bytes);

@@ -287,6 +287,8 @@ public sealed class SimDisk : IFileSystem
     /// <summary>Called within each write.</summary>
     internal Action? Writing { get; set; }
 
+    internal Action? Syncing { get; set; }
+
     internal int OnRead(string path, SimInode inode, long offset, Span<byte> buffer)
     {
         lock (_lock)

@@ -46,6 +46,7 @@ internal sealed class SimFile(SimDisk disk, string path, SimInode inode, bool wr
     {
         CheckOpen(true);
         SyncCoroutine.OnSync();
+        disk.Syncing?.Invoke();
         disk.OnSync(Path, inode);
     }
 

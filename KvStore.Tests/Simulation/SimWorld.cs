@@ -28,6 +28,11 @@ internal sealed class SimWorld(ulong seed)
 
     public ulong Steps { get; private set; }
 
+    /// <summary>The time that passes within each sync. It delays the whole world, so it must be tiny.</summary>
+    public long SyncNs { get; set; }
+
+    public void OnSync() => LivedNs += SyncNs;
+
     public void At(long atNs, Action action) =>
         _events.Enqueue(action, (Math.Max(atNs, NowNs) - _skippedNs, _next++));
 
@@ -47,7 +52,7 @@ internal sealed class SimWorld(ulong seed)
     public bool Step()
     {
         if (!_events.TryDequeue(out var action, out var due)) return false;
-        LivedNs = due.AtNs;
+        LivedNs = Math.Max(LivedNs, due.AtNs);
         Steps++;
         action();
         return true;
@@ -57,7 +62,7 @@ internal sealed class SimWorld(ulong seed)
     {
         var end = LivedNs + durationNs;
         while (_events.TryPeek(out _, out var due) && due.AtNs <= end) Step();
-        LivedNs = end;
+        LivedNs = Math.Max(LivedNs, end);
     }
 
     /// <summary>Runs until the condition holds; false if it did not within the given simulated time.</summary>

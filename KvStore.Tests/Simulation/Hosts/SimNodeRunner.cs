@@ -33,6 +33,7 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
         cluster.Starts.Add((self.Value, cluster.World.NowNs));
         var scheduler = Host.Scheduler = new NodeScheduler(cluster.World) { PowerCut = process.OnPowerCut };
         scheduler.SyncDelayNs = Host.SyncDelayNs;
+        Host.Disk.Syncing = cluster.World.OnSync;
         scheduler.Fatal = cause =>
         {
             process.Fatal(cause);

@@ -22,6 +22,8 @@ internal sealed record SlowerDisk(int Node, int SyncMs)
 
     public void Install(SimCluster cluster)
     {
+        // A node compares its disk only with peers that report a sync time, and heartbeats carry microseconds.
+        cluster.World.SyncNs = 2_000;
         var host = cluster.HostOf(Node);
         host.Scheduler.SyncDelayNs = host.SyncDelayNs = SyncMs * 1_000_000L;
         cluster.Timeline.Add($"each sync of n{Node} takes {SyncMs} ms");
