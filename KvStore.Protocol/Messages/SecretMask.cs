@@ -27,6 +27,7 @@ internal static partial class SecretMask
     {
         var isRandom = run.Value.Any(char.IsAsciiDigit) && run.Value.Any(char.IsAsciiLetter);
         if (!isRandom || run.Length == CommitIdDigits || IdStart().IsMatch(text, run.Index)) return false;
+        if (InStoredKey().IsMatch(text, run.Index)) return false;
         return WordStart().IsMatch(text, run.Index) || EndOfPath().IsMatch(text, run.Index);
     }
 
@@ -42,13 +43,20 @@ internal static partial class SecretMask
         """, Spaced)]
     private static partial Regex Credential();
 
-    /// <summary>A secret has at least 32 digits, but a paste or a message may have cut it short.</summary>
-    [GeneratedRegex(@"[0-9a-fA-F]{24,} | [0-9a-fA-F]{12,} (?=\.\.\.)", Spaced)]
+    /// <summary>A secret has at least 32 digits, but a paste may have cut it short. A MongoDB id has 24.</summary>
+    [GeneratedRegex(@"[0-9a-fA-F]{25,} | [0-9a-fA-F]{12,} (?=\.\.\.)", Spaced)]
     private static partial Regex Digits();
 
     /// <summary>Behind the words that name an id, or behind the time of an idempotency id.</summary>
     [GeneratedRegex(@"\G (?<= \b(cluster(-id)?|trace|cursor)\s+ | cluster\s\w{32},\snot\s | \b\d{13}: )", Spaced)]
     private static partial Regex IdStart();
+
+    /// <summary>In a command for keys that were written, which must work as printed, or in a token's rights.</summary>
+    [GeneratedRegex("""
+        \G (?<= ( kvctl\ (undo|outcome)\ \S+\ --(prefix|key) | use\ "kvctl\ [a-z\ ]+\ --prefix | keys\ that\ begin\ with )
+                \ [^\n]{0,1100} )
+        """, Spaced)]
+    private static partial Regex InStoredKey();
 
     /// <summary>Not within a longer name, such as user/HASH. An escape or an option's dash is no name.</summary>
     [GeneratedRegex(@"\G ( (?<![\w/.{}-]) | (?<= \\[xun] | :// | (^|[\s'])--?\w? ) )", Spaced)]

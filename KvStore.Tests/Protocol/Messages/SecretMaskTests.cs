@@ -33,6 +33,11 @@ internal sealed class SecretMaskTests
     [TestCase($"--cluster-id {Hex} --cursor {Pin}= --request-id 1795360600000:{Hex}")]
     [TestCase($"commit {Hex}01234567, lease 5f1c0e7a9b3d42c8, id 5f1c0e7a-9b3d-42c8-a6e1-f0d97b2c4e83")]
     [TestCase($"/var/lib/docker/volumes/{Hex}{Hex}/_data")]
+    [TestCase("user:507f1f77bcf86cd799439011: not found")]
+    [TestCase($"to undo what was written: kvctl undo ad6e3e780e82 --prefix 'user:{Hex}/' --skip-incomplete")]
+    [TestCase($"kvctl outcome 1795360600000:a --key 'job:{Hex}'")]
+    [TestCase($"for all of them, use \"kvctl history show --prefix '{Hex}/'\"")]
+    [TestCase($"the token may only read keys that begin with t:{Hex}")]
     [TestCase("99999999999999999999999999999999 is too large")]
     [TestCase("copy all of kvd://NAME:SECRET@HOSTS/KEY")]
     public void Ordinary_keys_and_ids_stay(string text) => SecretMask.Hide(text).ShouldBe(text);
