@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Processes.Etcd;
@@ -22,7 +23,7 @@ internal sealed class LeaseRightsTests
     private static KvdCluster Cluster => SharedCluster.Secured;
 
     [Test]
-    public async Task A_reader_can_neither_use_nor_block_a_lease(
+    public async Task A_reader_can_neither_end_nor_block_a_lease(
         [Values(Native, Etcd)] string ownerAt, [Values(Native, Http, Etcd)] string readerAt)
     {
         var (owner, reader) = (new User(ownerAt, "owner", "sa"), new User(readerAt, "reader", "b"));
@@ -31,12 +32,40 @@ internal sealed class LeaseRightsTests
         {
             // In the first round, the lease has no key. etcd's clients do not see the leases of other listeners.
             if (readerAt == Etcd && ownerAt != Etcd) (await reader.ListAsync()).ShouldNotContain(lease);
-            else await DeniedAsync(reader.PutAsync('b', lease), reader.RenewAsync(lease), reader.RevokeAsync(lease));
+            else
+            {
+                await (readerAt == Etcd ? DeniedAsync(reader.PutAsync('b', lease)) : reader.PutAsync('b', lease));
+                await DeniedAsync(reader.RenewAsync(lease), reader.RevokeAsync(lease));
+            }
+
             await owner.PutAsync(key, lease);
         }
 
+        await new User(ownerAt, "peer", "sa").RenewAsync(lease);
         await owner.RenewAsync(lease);
         await owner.RevokeAsync(lease);
+        Exists('b').ShouldBeFalse();
+    }
+
+    [Test]
+    public async Task A_reader_cannot_fill_a_lease()
+    {
+        var tag = $"{{{Id}}}";
+        await using var owner = await KvClient.ConnectAsync(Operate("token", "create", $"o{Id}", $"--prefix={tag}o/"));
+        await using var guest = await KvClient.ConnectAsync(Operate("token", "create", $"g{Id}", $"--prefix={tag}g/"));
+        var id = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+        WriteOperation[] grant = [WriteOperation.Grant(EtcdClient.Bytes($"{tag}o/").Memory, id, TimeSpan.FromMinutes(10))];
+        await owner.BatchAsync(grant.AsMemory(), WriteOptions.Strong);
+
+        await AttachAsync(guest, "g/", Limits.LeaseKeys / 2);
+        (await Should.ThrowAsync<KvException>(AttachAsync(guest, "g/more", 1))).Code.ShouldBe(KvError.TooLarge);
+        await AttachAsync(owner, "o/", Limits.LeaseKeys / 2);
+
+        async Task AttachAsync(KvClient client, string folder, int count)
+        {
+            var puts = Enumerable.Range(0, count).Select(n => WriteOperation.Put($"{tag}{folder}{n}", "") with { Lease = id });
+            await client.BatchAsync(puts.ToArray().AsMemory(), WriteOptions.Strong);
+        }
     }
 
     [Test]
@@ -87,19 +116,30 @@ internal sealed class LeaseRightsTests
     }
 
     [Test]
-    public async Task A_narrower_token_uses_a_session_that_it_is_given_but_cannot_find_or_end_it()
+    public async Task A_narrower_token_uses_and_ends_a_lease_that_it_is_given()
     {
         var (owner, worker) = (new User(Etcd, "owner", "sa"), new User(Etcd, "worker", "ab"));
         var lease = await owner.GrantAsync();
         (await owner.ListAsync()).ShouldContain(lease);
         (await worker.ListAsync()).ShouldNotContain(lease);
         await worker.RenewAsync(lease);
-        await worker.PutAsync('a', lease);
-        await worker.RenewAsync(lease);
-        await DeniedAsync(worker.PutAsync('b', lease), worker.RevokeAsync(lease));
-
-        await owner.PutAsync('a', lease);
+        await DeniedAsync(worker.RevokeAsync(lease));
+        foreach (var key in "ba") await worker.PutAsync(key, lease);
+        await Task.WhenAll(worker.RenewAsync(lease), owner.RenewAsync(lease));
         await worker.RevokeAsync(lease);
+        Exists('a').ShouldBeFalse();
+    }
+
+    [Test]
+    public async Task A_narrower_token_cannot_end_a_session_between_two_locks()
+    {
+        var (owner, other) = (new User(Etcd, "owner", "sa"), new User(Etcd, "other", "ab"));
+        var lease = await owner.GrantAsync();
+        await owner.PutAsync('s', lease);
+        Operate("delete", KeyOf('s'));
+        await other.PutAsync('b', lease);
+        await DeniedAsync(other.RevokeAsync(lease));
+        await owner.RenewAsync(lease);
     }
 
     private static string KeyOf(char folder) => $"{{etcd}}{Id}/{folder}/";

@@ -12,14 +12,13 @@ namespace KvStore.Core.Node.Etcd;
 /// </summary>
 /// <remarks>
 /// A lease without a key of its owner is a session between two locks, or one that the owner has handed on. Only a token
-/// with all the owner's rights may revoke it. One that shares keys with the owner may attach those, and renew it.
+/// that shares keys with the owner may use it. Unless it has all the owner's rights, it revokes only the second kind.
 /// </remarks>
 internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<string, AccessToken?>? tokenNamed)
 {
     private static readonly byte[] s_name = EtcdKeys.Prefix.ToArray();
 
-    /// <summary>The <see cref="ProtectedOwnerOf"/> of each lease that a put has named.</summary>
-    private readonly Dictionary<long, AccessToken?> _required = [];
+    private readonly HashSet<long> _required = [];
 
     public CallResult Grant(LeaseGrantRequest grant)
     {
@@ -32,15 +31,12 @@ internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<st
     }
 
     /// <exception cref="EtcdException">The lease does not exist, or belongs to other keys.</exception>
-    public void RequireForPut(PutRequest put)
+    public void RequireForPut(long id)
     {
-        if (put.Lease == 0) return;
-        if (!_required.TryGetValue(put.Lease, out var owner))
-            _required[put.Lease] = owner = ProtectedOwnerOf(Require(put.Lease));
-        if (owner?.Covers(EtcdKeys.RangeOf(put.Key.Span), writes: true) == false) throw EtcdException.PermissionDenied;
+        if (id != 0 && _required.Add(id)) Require(id);
     }
 
-    public CallResult Revoke(long id) => ProtectedOwnerOf(Require(id)) is not null
+    public CallResult Revoke(long id) => Require(id) is var lease && ProtectedOwnerOf(lease) is not null && !IsHandedOn(lease)
         ? throw EtcdException.PermissionDenied
         : new CallResult(header => new EmptyResponse { Header = header }) { Writes = [WriteOperation.Revoke(s_name, (ulong)id)] };
 
@@ -88,6 +84,8 @@ internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<st
 
     private static bool IsOfEtcd(Lease lease) => lease.Name.AsSpan().SequenceEqual(s_name);
 
+    private static bool MayBeOfOwner(ListedKey listed) => listed.By is Attacher.Owner or Attacher.Unknown;
+
     private Lease Require(long id) => FindAllowed(id) ?? throw EtcdException.LeaseNotFound;
 
     private Lease? FindAllowed(long id)
@@ -109,8 +107,12 @@ internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<st
 
     /// <summary>A key that another token has attached does not lock the owner out.</summary>
     private bool HasForbiddenKey(Lease lease) => call.Prefixes.Count > 0 && ListOf(lease).Exists(listed =>
-        (listed.By != Attacher.Other || lease.Owner != call.Token)
+        listed.By != Attacher.Guest && (listed.By != Attacher.Other || lease.Owner != call.Token)
         && !MayWrite(listed.Key) && IsAttached(listed.Key, lease));
+
+    /// <summary>Whether only other tokens have used it. A deleted key of the owner stays listed.</summary>
+    private bool IsHandedOn(Lease lease) => ListOf(lease) is var all && !all.Exists(MayBeOfOwner)
+        && all.Exists(listed => listed.By == Attacher.Other && MayWrite(listed.Key));
 
     private bool SharesKeysWith(AccessToken owner) =>
         EtcdPrefixesOf(owner).Any(MayWrite)
@@ -121,7 +123,7 @@ internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<st
     {
         if (lease.Owner == call.Token || tokenNamed?.Invoke(lease.Owner) is not { } owner) return null;
         if (EtcdPrefixesOf(owner).All(MayWrite)) return null;
-        var hasKey = ListOf(lease).Exists(listed => listed.By != Attacher.Other && IsAttached(listed.Key, lease));
+        var hasKey = ListOf(lease).Exists(listed => MayBeOfOwner(listed) && IsAttached(listed.Key, lease));
         return hasKey ? null : owner;
     }
 

@@ -42,7 +42,7 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCou
         {
             if (request.RequestPut is not { } put) continue;
             RequireKey(put);
-            leases.RequireForPut(put);
+            leases.RequireForPut(put.Lease);
         }
 
         foreach (var (request, _) in operations)
@@ -66,7 +66,7 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCou
 
     public PutResponse Run(PutRequest put)
     {
-        leases.RequireForPut(put);
+        leases.RequireForPut(put.Lease);
         RequireKey(put);
         return Write(put);
     }

@@ -21,7 +21,12 @@ internal enum Attacher
     /// <summary>The entry has named no <see cref="LeaseCaller"/>.</summary>
     Unknown = 0,
     Owner = 1,
+
+    /// <summary>Another token that may renew and revoke the lease.</summary>
     Other = 2,
+
+    /// <summary>A token without the right to the lease's name. Its key neither gives nor takes any right.</summary>
+    Guest = 3,
 }
 
 /// <summary>A key in a list of a lease.</summary>

@@ -40,8 +40,10 @@ internal sealed class PlannedLease
     /// <summary>The revision of the lease before the entry. None if there was no lease.</summary>
     public Revision Before { get; }
 
-    private Attacher CallerKind =>
-        _caller is null ? Attacher.Unknown : _caller.Token == _lease!.Owner ? Attacher.Owner : Attacher.Other;
+    private Attacher CallerKind => _caller is null ? Attacher.Unknown
+        : _caller.Token == _lease!.Owner ? Attacher.Owner
+        : _caller.MayWrite(_lease.Name) ? Attacher.Other
+        : Attacher.Guest;
 
     public OperationFailure? Grant(byte[] name, long ttlMs, string owner)
     {
@@ -79,7 +81,6 @@ internal sealed class PlannedLease
     public OperationFailure? Attach(byte[] key)
     {
         if (_lease is null) return OperationFailure.LeaseGone;
-        if (!MayAttach(_lease)) return OperationFailure.LeaseDenied;
         var first = ListAt(First);
         if (TryUpdate(First, key)) return null;
         if (!LeaseRecords.HasBuckets(first))
@@ -112,12 +113,8 @@ internal sealed class PlannedLease
     /// that it has attached count. Otherwise another token could lock it out with one put.
     /// </summary>
     private bool HasForbiddenKey() => _caller is { Prefixes.Count: > 0 } && Listed().Any(listed =>
-        (CallerKind != Attacher.Owner || listed.By == Attacher.Owner)
+        (CallerKind == Attacher.Owner ? listed.By == Attacher.Owner : listed.By != Attacher.Guest)
         && !_caller.MayWrite(listed.Key) && IsAttached(listed.Key));
-
-    /// <summary>The last case is the rule of the etcd listener, whose leases have no name of their own.</summary>
-    private bool MayAttach(Lease lease) => CallerKind != Attacher.Other || _caller!.MayWrite(lease.Name)
-        || (!HasForbiddenKey() && Listed().Any(listed => listed.By != Attacher.Other && IsAttached(listed.Key)));
 
     private IEnumerable<int> Places() =>
         Enumerable.Range(First, LeaseRecords.HasBuckets(ListAt(First)) ? 1 + LeaseRecords.Buckets : 1);
@@ -146,13 +143,23 @@ internal sealed class PlannedLease
     private bool TryAdd(int place, byte[] key, int maxKeys)
     {
         var keys = ListAt(place);
-        if (!HasRoom()) keys.RemoveAll(listed => !IsAttached(listed.Key));
+        if (!HasRoom())
+        {
+            // Another token must not erase the sign that the owner uses the lease: see LeaseCalls.IsHandedOn.
+            var sign = CallerKind == Attacher.Owner ? null : keys.Find(listed => listed.By == Attacher.Owner).Key;
+            keys.RemoveAll(listed => listed.Key != sign && !IsAttached(listed.Key));
+        }
+
         if (!HasRoom()) return false;
         keys.Add(new ListedKey(key, CallerKind));
         _changed.Add(place);
         return true;
 
-        bool HasRoom() =>
-            keys.Count < maxKeys && keys.Sum(listed => listed.Key.Length) + key.Length <= Limits.LeaseKeyBytes;
+        // Guests get half of a list, so that they cannot keep the owner from attaching a key.
+        bool HasRoom() => Fits(keys, divisor: 1)
+            && (CallerKind != Attacher.Guest || Fits(keys.FindAll(listed => listed.By == Attacher.Guest), divisor: 2));
+
+        bool Fits(List<ListedKey> some, int divisor) => some.Count < maxKeys / divisor
+            && some.Sum(listed => listed.Key.Length) + key.Length <= Limits.LeaseKeyBytes / divisor;
     }
 }

@@ -79,7 +79,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         {
             OperationFailure.LeaseGone => (KvError.LeaseGone, "the lease has expired or was revoked, or it lies in another partition or has another name"),
             OperationFailure.LeaseDenied => (KvError.Unauthorized,
-                "permission denied: the token may not write the name of this lease, or one of its keys. "
+                "permission denied: the token may not write one of the keys of this lease. "
                 + "Grant another lease, or give the token the right with 'sudo kvctl token update --add-prefix'"),
             OperationFailure.LeaseExists => (KvError.ConditionFailed, "a lease with this id exists"),
             OperationFailure.LeaseFull => (KvError.TooLarge,
