@@ -1,5 +1,5 @@
-using KvStore.Tests.Packaging;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Tidy;
 using NUnit.Framework;
 
 namespace KvStore.Tests.Releases;
@@ -34,12 +34,12 @@ internal sealed class ReleasedScriptTests
         var folder = Directory.CreateDirectory(cluster.PathOf("script")).FullName;
         File.WriteAllText(Path.Combine(folder, "kvctl"), $"#!/bin/sh\nexec {kvctl} --timeout 1m \"$@\"\n");
         var command = $"""
-            script=$PWD/KvStore.Tests/Releases/everyday.sh
+            script='{SourceFiles.Root}/KvStore.Tests/Releases/everyday.sh'
             cd '{folder}'
             chmod +x kvctl
             PATH=$PWD:$PATH KVCTL_ENDPOINTS='{cluster.Nodes[0].LocalSocket}' "$script" {level}
             """;
-        _ = onTerminal ? UnattendedTerminal.Run(command) : Shell.Local.Run(command);
+        _ = onTerminal ? UnattendedTerminal.Run(command) : new ProcessRunner("sh", "-ec", command).Output();
         return level;
     }
 }

@@ -14,7 +14,8 @@ internal static class UnattendedTerminal
     {
         using var terminal = new BackgroundProcess(
             "SHELL=/bin/sh", "TERM=dumb", "script", "-qec", $"set -e; cd '{SourceFiles.Root}'; {command}", "/dev/null");
-        Eventually.Holds(() => terminal.Out, text => !terminal.IsRunning || text.Contains(Question, StringComparison.Ordinal));
+        for (var seen = ""; terminal.IsRunning && !seen.Contains(Question, StringComparison.Ordinal);)
+            seen = Eventually.Holds(() => terminal.Out, text => text != seen || !terminal.IsRunning);
         terminal.Out.ShouldNotContain(Question, customMessage: terminal.Out);
         var result = terminal.End();
         result.ExitCode.ShouldBe(0, $"{command}\n{result}");

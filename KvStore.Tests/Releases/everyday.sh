@@ -11,7 +11,7 @@ exits() {
   "$@" || status=$?
   [ "$status" = "$expected" ]
 }
-lacks() { exits 1 kvctl get --quorum "$1"; }
+lacks() { exits 3 kvctl get --quorum "$1"; }
 section() { [ "$level" -ge "$1" ] || exit 0; }
 
 section 1
