@@ -28,6 +28,9 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
     private bool _cannotRaise;
     private bool _lacksMajority;
 
+    /// <summary>If so, it does not look for surplus keys.</summary>
+    public bool IsQuiet { get; init; }
+
     private bool HasLevel => client.KnownTopology!.Level.Number >= FeatureLevel.EtcdImports;
 
     /// <summary>The end of each lease may take another revision in etcd, after the export.</summary>
@@ -58,7 +61,8 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
     public async Task PlanAsync()
     {
         if (!export.IsPresent) return;
-        if (MayRaise()) context.Say($"kvctl: the import would ask for an etcd revision of at least {FinalRevision}");
+        if (MayRaise())
+            context.Say($"kvctl: the import would compact the etcd history, and ask for a revision of at least {FinalRevision}");
         await ReportAsync(hasUnreadLines: false);
     }
 
@@ -131,6 +135,7 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
                 + "input's. After a restore, raise it by importing {\"header\":{\"revision\":NUMBER}}");
         }
 
+        if (IsQuiet) return null;
         var obstacle = _lacksMajority ? "that needs a majority"
             : hasUnreadLines ? "--offset has skipped lines: --plan names them"
             : null;

@@ -97,7 +97,9 @@ internal sealed class ImportCommand : CtlCommand
 
             await using var stamped = await undo.Context.ReconnectAsync(client);
             var records = new ImportRecords(format, prefix, () => Math.Max(startMs, BulkWriter.NowMs(stamped)));
-            var move = records.Export is { } export ? new EtcdMove(client, export, prefix, mode, context) : null;
+            var move = records.Export is { } export
+                ? new EtcdMove(client, export, prefix, mode, context) { IsQuiet = parse.GetValue(_mode.Quiet) }
+                : null;
             writer = new BulkWriter(stamped, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
                 History = history.For(undo),

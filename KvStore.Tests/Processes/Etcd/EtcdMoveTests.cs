@@ -62,7 +62,10 @@ internal sealed class EtcdMoveTests
         Run("exec 2>&1", "copy.sh").ShouldMatch("not in the input: .*k/old");
         Run("compare.sh", "echo status $?").ShouldBe("> [\"k/old\"]\nstatus 1");
         for (var n = 0; n < 30; n++) await etcd.PutAsync("k/a");
+        using var running = (await kvd.WatchAsync(Watch("other"))).Stream;
         await MoveAsync(etcd, kvd, "empty.sh", "copy.sh");
+        await kvd.PutAsync("other", "still watched");
+        (await running.EventsAsync(1)).Single().Kv.Value.ShouldBe(Bytes("still watched"));
 
         await kvd.SendAsync(Delete("k/c"));
         await kvd.PutAsync("k/other-session", "once", await kvd.GrantAsync());

@@ -49,6 +49,31 @@ internal sealed class ImportOperationTests
     }
 
     [Test]
+    public void A_running_watch_misses_nothing_across_raises_or_learns_that_it_is_too_late()
+    {
+        using var etcd = new EtcdCluster(SimCluster.SmallOptions);
+        List<long> written = [etcd.Write("k"), etcd.Write("k")];
+        foreach (var revision in (int[])[100, 5000]) etcd.Cluster.BodyOf(Send(etcd.Cluster, RaiseTo(revision)));
+        written.Add(etcd.Write("k"));
+        etcd.Cluster.BodyOf(Send(etcd.Cluster, RaiseTo(6000)));
+        written.Add(etcd.Write("k"));
+        etcd.RunFor(3);
+
+        var seen = new List<long>();
+        for (var next = written[0]; next <= written[^1];)
+        {
+            var page = etcd.History("k", from: next);
+            (page.Oldest, page.Next > next).ShouldBe((0, true));
+            seen.AddRange(page.Changes.Select(change => change.Record.ModRevision));
+            next = page.Next;
+        }
+
+        seen.ShouldBe(written);
+        etcd.RunFor(15);
+        etcd.History("k", from: written[2]).Oldest.ShouldBe(6001);
+    }
+
+    [Test]
     public void A_raise_lowers_neither_the_revision_nor_the_compaction()
     {
         using var etcd = new EtcdCluster();

@@ -31,6 +31,7 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
     private long _first;
     private long _bytes;
     private long _emptyBelow;
+    private (long Revision, long SinceNs) _floor;
     private (long End, long RepeatAtNs) _dropping;
     private LogIndex _seen;
     private long _dueNs;
@@ -94,11 +95,16 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
         return count;
     }
 
-    /// <summary>Returns the keys of rows from before a restore or a forced recovery.</summary>
+    /// <summary>Returns the keys of rows from before a restore, an import or a forced recovery.</summary>
     private List<byte[]> RowsBelowFloor(EtcdHistoryView history)
     {
         var keys = new List<byte[]>();
         if (_emptyBelow == history.Floor) return keys;
+
+        // A running watch may still have to read the last rows before an import.
+        if (_floor.Revision != history.Floor) _floor = (history.Floor, context.NowNs);
+        var isRecent = context.NowNs - _floor.SinceNs < CompactionDelayMs * 1_000_000;
+        if (isRecent && history.SkippedFrom(history.Floor) is not null) return keys;
         for (var rows = history.ScanRows(0, 0, history.Floor); keys.Count < EtcdHistoryTrimEntry.MaxRecords && rows.MoveNext();)
             if (!rows.Info.IsTombstone) keys.Add(rows.Key.ToArray());
         if (keys.Count == 0) _emptyBelow = history.Floor;

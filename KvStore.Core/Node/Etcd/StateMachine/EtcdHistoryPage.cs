@@ -33,12 +33,15 @@ internal static class EtcdHistoryPage
 
     private static HistoryReply ChangesFrom(EtcdHistoryView history, HistoryRequest request, long next, HistoryReply reply)
     {
+        var skipped = history.SkippedFrom(next);
+        if (next > skipped?.After) return reply with { Next = skipped.Value.Through + 1 };
         if (next == history.Floor) next++;
         var mayResume = next >= reply.Compacted && next <= history.Revision && request.Part is (null or 0);
         if (mayResume && request.Keys.IsKey && history.Find(request.Keys.Start.Span, withValue: false)?.ModRevision < next) return reply;
 
         var changes = new List<HistoryChange>();
-        var rows = new RowCursor(history, next, request.Part ?? 0);
+        var source = (skipped is { } ahead ? history.RowsBefore(ahead) : null) ?? history;
+        var rows = new RowCursor(source, next, request.Part ?? 0);
         for (var (kept, read) = (0, 0); rows.MoveNext();)
         {
             if (rows.Part == 0 && read > 0 && (rows.Parts > 1 || kept >= PageBytes || read >= MaxReadBytes))

@@ -21,6 +21,9 @@ internal sealed class EtcdHistoryView
         (Revision, Floor, IsAtLevel3) = (state?.Revision ?? EtcdHistoryRow.RevisionsOf(newest.Revisions).Mod, state?.Floor ?? 0, state is not null);
     }
 
+    private EtcdHistoryView(PartitionView view, long revision) =>
+        (_view, _mayWait, Revision, IsAtLevel3) = (view, true, revision, true);
+
     /// <summary>The newest etcd revision. 0 if history is off.</summary>
     public long Revision { get; }
 
@@ -40,6 +43,14 @@ internal sealed class EtcdHistoryView
     public long Compacted => Math.Max(Floor, FindSystem(EtcdHistoryRow.CompactedKey) is { } value ? BinaryPrimitives.ReadInt64LittleEndian(value) : 0);
 
     public DeletedRanges? Deleted => FindSystem(DeletedRanges.Key) is { } value ? DeletedRanges.Decode(value) : null;
+
+    /// <inheritdoc cref="SkippedRevisions.FirstFrom"/>
+    public SkippedRevisions? SkippedFrom(long revision) =>
+        revision <= Floor ? SkippedRevisions.FirstFrom(FindSystem(SkippedRevisions.Key), revision) : null;
+
+    /// <summary>Returns a view for the rows before a jump, which stay for a moment. Its records are the current ones.</summary>
+    public EtcdHistoryView? RowsBefore(SkippedRevisions skipped) =>
+        ForLongWork() is { } view ? new EtcdHistoryView(view, skipped.After) : null;
 
     /// <summary>Returns the pinned state for long work, or null if the thread may not do any.</summary>
     public PartitionView? ForLongWork()

@@ -28,6 +28,7 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
 
     /// <summary>The revision before which the entry compacts the history, or 0.</summary>
     private long _raised;
+    private byte[]? _skipped;
 
     /// <summary>Whether a key that was read has a history.</summary>
     public bool IsEnabled => _newest is not null;
@@ -56,6 +57,7 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     public void Raise(long revision)
     {
         ReadState();
+        _skipped = records.FindSystem(SkippedRevisions.Key)?.Value;
         var compacted = records.FindSystem(EtcdHistoryRow.CompactedKey)?.Value;
         if (compacted is null || revision > BinaryPrimitives.ReadInt64LittleEndian(compacted))
             _raised = Math.Max(_raised, revision);
@@ -91,14 +93,17 @@ internal sealed class PlannedEtcdHistory(PlannedRecords records) : IPlannedHisto
     public void Write(IRecordWriter store, in CommittedEntry entry, WriteOperations operations)
     {
         WriteRow(store, entry);
+        if (_raised == 0) return;
+        var info = new RecordInfo(entry.Revision, 0, IsTombstone: false);
         if (_raised > RevisionAfter)
         {
             // This also turns the history on, so that a listener that starts later continues here.
             EtcdHistoryRow.PutState(store, entry, RevisionState.At(_raised, entry.Version.Index));
+            var skipped = new SkippedRevisions(RevisionAfter, _raised).AddTo(_skipped);
+            store.PutSystem(entry.Version.Index, SkippedRevisions.Key, skipped, info);
         }
-        else if (_raised > 0)
+        else
         {
-            var info = new RecordInfo(entry.Revision, 0, IsTombstone: false);
             var value = EtcdHistoryRow.CompactedAt(_raised);
             store.PutSystem(entry.Version.Index, EtcdHistoryRow.CompactedKey, value, info);
         }

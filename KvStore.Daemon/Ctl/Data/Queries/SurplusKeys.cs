@@ -50,7 +50,7 @@ internal sealed class SurplusKeys(KvClient client, EtcdExport export, CtlContext
         {
             foreach (var record in page.Records)
             {
-                if (!EtcdKeys.Contains(record.Key.Span) || export.Has(record.Key.Span)) continue;
+                if (record.Lease != 0 || !EtcdKeys.Contains(record.Key.Span) || export.Has(record.Key.Span)) continue;
                 if (++count <= MaxNamed) context.Say($"kvctl: not in the input: {Quoted(record.Key)}");
             }
         }

@@ -86,6 +86,15 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
+    public async Task A_quiet_import_names_no_surplus_keys()
+    {
+        _etcd.Write("k/old");
+        var run = await ImportAsync(Export, "-q");
+        (run.Code, run.Out).ShouldBe((ExitCode.Done, ""));
+        run.Error.ShouldNotMatch("surplus|not in the input");
+    }
+
+    [Test]
     public async Task A_plan_names_surplus_keys_and_changes_nothing()
     {
         var before = _etcd.Write("k/old");
