@@ -51,10 +51,9 @@ internal static partial class SecretMask
     [GeneratedRegex(@"\G (?<= \b(cluster(-id)?|trace|cursor)\s+ | cluster\s\w{32},\snot\s | \b\d{13}: )", Spaced)]
     private static partial Regex IdStart();
 
-    /// <summary>In a command for keys that were written, which must work as printed, or in a token's rights.</summary>
+    /// <summary>In a command for keys that were written, which must work as printed.</summary>
     [GeneratedRegex("""
-        \G (?<= ( kvctl\ (undo|outcome)\ \S+\ --(prefix|key) | use\ "kvctl\ [a-z\ ]+\ --prefix | keys\ that\ begin\ with )
-                \ [^\n]{0,1100} )
+        \G (?<= ( kvctl\ (undo|outcome)\ \S+\ --(prefix|key) | use\ "kvctl\ [a-z\ ]+\ --prefix ) \ [^\n]{0,1100} )
         """, Spaced)]
     private static partial Regex InStoredKey();
 

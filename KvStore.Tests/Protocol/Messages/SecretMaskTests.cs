@@ -37,7 +37,6 @@ internal sealed class SecretMaskTests
     [TestCase($"to undo what was written: kvctl undo ad6e3e780e82 --prefix 'user:{Hex}/' --skip-incomplete")]
     [TestCase($"kvctl outcome 1795360600000:a --key 'job:{Hex}'")]
     [TestCase($"for all of them, use \"kvctl history show --prefix '{Hex}/'\"")]
-    [TestCase($"the token may only read keys that begin with t:{Hex}")]
     [TestCase("99999999999999999999999999999999 is too large")]
     [TestCase("copy all of kvd://NAME:SECRET@HOSTS/KEY")]
     public void Ordinary_keys_and_ids_stay(string text) => SecretMask.Hide(text).ShouldBe(text);
