@@ -24,8 +24,10 @@ internal sealed record SlowerDisk(int Node, int SyncMs)
     {
         // A node compares its disk only with peers that report a sync time, and heartbeats carry microseconds.
         cluster.World.SyncNs = 2_000;
-        var host = cluster.HostOf(Node);
+
+        // A test may have lowered the number of nodes after the draw.
+        var host = cluster.HostOf(Math.Min(Node, cluster.Hosts.Count));
         host.Scheduler.SyncDelayNs = host.SyncDelayNs = SyncMs * 1_000_000L;
-        cluster.Timeline.Add($"each sync of n{Node} takes {SyncMs} ms");
+        cluster.Timeline.Add($"each sync of n{host.Id} takes {SyncMs} ms");
     }
 }
