@@ -132,8 +132,9 @@ public sealed class OsFileSystemTests
     [Test]
     public void A_lock_file_is_open_for_writing_as_NFS_requires()
     {
-        using var held = (System.Runtime.InteropServices.SafeHandle)_fileSystem.Lock(At("lock"));
-        var flags = File.ReadLines($"/proc/self/fdinfo/{held.DangerousGetHandle()}").Single(line => line.StartsWith("flags:", StringComparison.Ordinal));
+        using var held = _fileSystem.Lock(At("lock"));
+        var descriptor = Directory.GetFileSystemEntries("/proc/self/fd").Single(link => new FileInfo(link).LinkTarget == At("lock"));
+        var flags = File.ReadLines($"/proc/self/fdinfo/{Path.GetFileName(descriptor)}").Single(line => line.StartsWith("flags:", StringComparison.Ordinal));
         flags.ShouldEndWith("2");
     }
 
