@@ -47,10 +47,10 @@ internal static class CoordinationBugs
         },
         new("lease-without-grace", "a lease survives an outage of the cluster",
             new PlantedEdit(Timers, RevokeWhenDue, "if (nowNs >= _nextDueNs) RevokeExpired(nowNs);")),
-        new("renewal-is-throttled", "a bulk import costs no lock",
+        new("renewal-is-throttled", "renewals have a queue of their own, and share their syncs",
             new PlantedEdit("KvStore.Core/Node/Requests/Data/RoutedWrite.cs", "IsRenewal(view)", "false"))
         {
-            Story = "Throttled_writes_cost_no_lock",
+            Story = "Renewals_share_their_syncs",
         },
         new("revoke-deletes-detached", "a revocation deletes only the keys that are still attached",
             new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "listed.Where(IsAttached)", "listed")),
