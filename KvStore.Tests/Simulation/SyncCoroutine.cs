@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 
 namespace KvStore.Tests.Simulation;
@@ -12,6 +13,9 @@ namespace KvStore.Tests.Simulation;
 /// </remarks>
 internal sealed class SyncCoroutine : IDisposable
 {
+    /// <summary>The inboxes of idle threads. A new thread would begin at the idle priority of tiers.sh again.</summary>
+    private static readonly ConcurrentStack<BlockingCollection<Action>> s_idle = [];
+
     [ThreadStatic]
     private static SyncCoroutine? t_current;
 
@@ -21,7 +25,7 @@ internal sealed class SyncCoroutine : IDisposable
     private bool _isDone;
     private bool _isCancelled;
 
-    public SyncCoroutine(Action item) => new Thread(() => Run(item)) { IsBackground = true }.Start();
+    public SyncCoroutine(Action item) => (s_idle.TryPop(out var inbox) ? inbox : StartThread()).Add(() => Run(item));
 
     /// <summary>A sync begins. Inside a coroutine, this returns at the next <see cref="Resume"/>; elsewhere at once.</summary>
     public static void OnSync()
@@ -48,6 +52,23 @@ internal sealed class SyncCoroutine : IDisposable
         _isCancelled = true;
         _resumed.Release();
         _yielded.Wait();
+    }
+
+    private static BlockingCollection<Action> StartThread()
+    {
+        var inbox = new BlockingCollection<Action>();
+        new Thread(Serve) { IsBackground = true }.UnsafeStart();
+        return inbox;
+
+        void Serve()
+        {
+            while (true)
+            {
+                inbox.Take()();
+                t_current = null;
+                s_idle.Push(inbox);
+            }
+        }
     }
 
     private void Run(Action item)
