@@ -9,19 +9,17 @@ namespace KvStore.Tests.Releases;
 [Parallelizable]
 internal sealed class ReleasedScriptTests
 {
-    /// <summary>0.5.0 asked questions that its predecessors and successors do not ask.</summary>
-    private const string Asking = "6ff31de7";
-
     private static string Current => $"'{KvdBinary.Ctl}'";
 
     [Test]
     public void The_scripts_of_all_releases_pass([Values] bool onTerminal) => ShouldPass(KvdBinary.Path, Current, onTerminal);
 
+    /// <summary>An old kvctl gets pipes, because 0.4.0 and 0.5.0 asked where their predecessors did not.</summary>
     [TestCaseSource(typeof(Release), nameof(Release.Builds))]
     public void The_script_of_a_release_passes_with_that_release_and_in_a_mix(string commit)
     {
         var released = new ReleaseBuild(commit).Program;
-        var level = ShouldPass(released, $"'{released}' ctl", onTerminal: commit != Asking);
+        var level = ShouldPass(released, $"'{released}' ctl", onTerminal: false);
         ShouldPass(released, Current, onTerminal: true);
         ShouldPass(KvdBinary.Path, $"'{released}' ctl", onTerminal: false, level);
     }

@@ -13,6 +13,8 @@ exits() {
 }
 lacks() { exits 3 kvctl get --quorum "$1"; }
 section() { [ "$level" -ge "$1" ] || exit 0; }
+# Before 0.5.0, these commands ignored the variable.
+token() { kvctl --endpoints "$KVCTL_ENDPOINTS" token "$@"; }
 
 section 1
 kvctl put version 1
@@ -29,7 +31,7 @@ seq 5000 | awk '{ printf "{\"key\":\"catalog/%d\",\"value\":\"%060d\"}\n", $1, $
 kvctl import catalog.jsonl
 kvctl import catalog.jsonl
 [ "$(kvctl scan catalog/ --quorum --keys-only | wc -l)" = 5000 ]
-kvctl token create ci > ci.token
+token create ci > ci.token
 kvctl snapshot save saved.snapshot
 kvctl delete version
 kvctl snapshot restore saved.snapshot --merge
@@ -49,12 +51,12 @@ lacks catalog/1
 kvctl put version 3
 kvctl snapshot restore saved.snapshot --prefix version --overwrite
 has version 2
-kvctl token create reader > reader.token
+token create reader > reader.token
 mkfifo events
 kvctl --token-file reader.token watch version > events 2>&1 &
 {
   read -r _
-  kvctl token revoke reader
+  token revoke reader
   kill $! 2> /dev/null || true
 } < events
 
@@ -86,5 +88,5 @@ section 5
 kvctl put version 6 --yes
 kvctl copy config/ staging/ --yes
 has staging/a 2
-kvctl token update ci --prefix staging/
-kvctl token revoke ci --yes
+token update ci --prefix staging/
+token revoke ci --yes
