@@ -141,11 +141,12 @@ internal sealed class SlowerDiskTests
         cluster.Await(cluster.Put(3, "key", "new", timeoutMs: cluster.Options.TimeoutMs * 3 / 2)).Error.ShouldBeNull();
     }
 
-    [TestCase(0UL, 2UL)]
-    [TestCase(Scenario.EtcdSeeds, 2UL)]
+    [TestCase(0UL, 1UL)]
+    [TestCase(5UL, 8UL)]
+    [TestCase(Scenario.EtcdSeeds, 1UL)]
     [TestCase(SitePlan.FirstSeed, 1UL)]
     [TestCase(Ageing.AgePlan.FirstSeed, 1UL)]
-    public void A_quarter_of_the_seeds_have_a_slower_disk(ulong first, ulong step) =>
+    public void A_quarter_of_each_plans_seeds_have_a_slower_disk(ulong first, ulong step) =>
         Enumerable.Range(0, 32).Count(i => Scenario.Draw(first + ((ulong)i * step), 10_000).SlowerDisk is not null)
             .ShouldBe(8);
 

@@ -7,10 +7,10 @@ internal sealed record SlowerDisk(int Node, int SyncMs)
 {
     private const int EarlyMs = 8_000;
 
-    /// <summary>Returns one for a quarter of the seeds, except those of <see cref="SlowPlan"/>.</summary>
+    /// <summary>Returns one for a quarter of the seeds, also among those of <see cref="SlowPlan"/>.</summary>
     public static SlowerDisk? Draw(Scenario scenario)
     {
-        if (SlowPlan.IsFor(scenario.Seed) || (scenario.Seed + (scenario.Seed / 8)) % 4 != 0) return null;
+        if ((scenario.Seed + (scenario.Seed / 8)) % 4 != 0) return null;
         var random = new Prng(scenario.Seed ^ 0x510E_D15C);
 
         // A node with a long fault may be rebuilt. Only early faults count, so that a shorter run has the same disk.
