@@ -39,6 +39,24 @@ internal sealed class LatchTests
         put.Response.ShouldBeOfType<PutResponse>().PrevKv.ShouldBeNull();
     }
 
+    /// <summary>The earlier ones are still in the queue, or with a pause already in the log.</summary>
+    [Test]
+    public void Of_wide_transactions_that_create_one_common_key_one_succeeds([Values(0, 5)] int pauseMs)
+    {
+        using var scene = new EtcdScene(1);
+        var calls = new List<SeenCall>();
+        for (var item = 0; item < 6; item++)
+        {
+            var txn = new TxnRequest();
+            for (var i = 0; i < 40; i++)
+                txn.MergeFrom(EtcdScene.Swap(i == 7 * item ? "a2/common" : $"a{i}/{item}", 0, $"{item}").Txn);
+            calls.Add(scene.Caller.Call(scene.Primary, new EtcdCall { Txn = txn }));
+            scene.RunFor(pauseMs);
+        }
+
+        calls.Count(call => scene.Await(call).Response.ShouldBeOfType<TxnResponse>().Succeeded).ShouldBe(1);
+    }
+
     [Test]
     public void Excess_transactions_on_one_key_are_refused_and_none_times_out()
     {

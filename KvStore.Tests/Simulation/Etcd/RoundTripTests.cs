@@ -48,6 +48,27 @@ internal sealed class RoundTripTests
     }
 
     [Test]
+    public void Transactions_that_share_no_key_share_one([Values(9, 128)] int keys, [Values] bool readsRanges)
+    {
+        using var scene = Distant();
+        var calls = Enumerable.Range(0, 8).Select(item => scene.Caller.Call(scene.Primary, Create(item))).ToList();
+        calls.Select(call => TripsOf(scene, call)).Distinct().ShouldBe([1]);
+
+        EtcdCall Create(int item)
+        {
+            var txn = new TxnRequest();
+            foreach (var key in Enumerable.Range(0, keys).Select(directory => $"a{directory}/{item}"))
+            {
+                var (start, end) = Keys(readsRanges ? key + "*" : key);
+                txn.Compare.Add(new Compare { Key = start, RangeEnd = end, Version = 0 });
+                txn.Success.Add(Op(Put(key, $"{item}")));
+            }
+
+            return new EtcdCall { Txn = txn };
+        }
+    }
+
+    [Test]
     public void A_serializable_read_takes_none_even_without_a_majority([Range(1, 3)] int node, [Values] bool isCutOff)
     {
         using var scene = Distant();

@@ -28,7 +28,7 @@ internal static class EtcdBugs
         new("resume-ignores-overwritten", "a watch resumes only if no kept row has replaced a put of the dropped ones",
             new PlantedEdit(History + "WatchResume.cs", "change.Previous?.ModRevision < oldest", "change.Previous?.ModRevision <= start")),
         new("latch-ignores-compaction", "a latch waits for a compaction that is in the log",
-            new PlantedEdit(Latches, "header.IsSystem || Conflicts(payload, latch)", "Conflicts(payload, latch)")),
+            new PlantedEdit(Latches, "if (header.IsSystem) keys.AddAll(index);", "")),
         new("latch-survives-merge", "a merge voids the granted latches",
             new PlantedEdit("KvStore.Core/Node/FastWrites/Replicas/MergeReceiver.cs", "_replica.Latches.OnMerge();", ""))
         {

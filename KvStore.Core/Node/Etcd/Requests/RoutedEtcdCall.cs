@@ -191,15 +191,16 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
         {
             // This latch claims no key, and waits in no queue. It only binds the write to the term.
-            Compute(check.MayWrite ? new Latch([], DeadlineNs) { Term = replica.Raft.Term } : null, mayWait: false);
+            var latch = check.MayWrite ? new Latch(KeySet.Empty, DeadlineNs) { Term = replica.Raft.Term } : null;
+            Compute(latch, mayWait: false);
             return;
         }
 
         var written = check.Accesses.FindAll(access => access.Writes).ConvertAll(access => access.Keys);
         var namesKeys = written.Count > 0;
-        replica.Latches.Acquire(new Latch(namesKeys ? Latch.Bounded(written) : null, DeadlineNs)
+        replica.Latches.Acquire(new Latch(namesKeys ? new KeySet(written) : null, DeadlineNs)
         {
-            Reads = namesKeys ? Latch.Bounded(check.Reads) : null,
+            Reads = namesKeys ? new KeySet(check.Reads) : null,
             Granted = latch => Compute(latch, mayWait: false),
             Refused = verdict => Take(null, WriteEnd.Refused(verdict)),
         });

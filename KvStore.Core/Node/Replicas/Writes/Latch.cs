@@ -4,14 +4,14 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>The claim of a computed write on the keys that it reads or writes. <see cref="Latches"/> explains it. Only the shard changes it.</summary>
-/// <param name="ranges">Null for all of etcd's keys.</param>
-internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
+/// <param name="keys">Null for all of etcd's keys.</param>
+internal sealed class Latch(KeySet? keys, long deadlineNs)
 {
     /// <summary>The keys on whose records the result depends. Null for all.</summary>
-    public IReadOnlyList<KeyRange>? Reads { get; init; } = ranges;
+    public KeySet? Reads { get; init; } = keys;
 
     /// <summary>The keys that it may write. Null for all.</summary>
-    public IReadOnlyList<KeyRange>? Writes { get; } = ranges;
+    public KeySet? Writes { get; } = keys;
 
     public long DeadlineNs => deadlineNs;
 
@@ -44,26 +44,21 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
     /// <summary>The last entry that writes one of the keys. Null until there is no earlier latch.</summary>
     public LogIndex? LastConflict { get; set; }
 
-    public bool Overlaps(Latch other) => Overlap(Reads, other.Writes) || Overlap(Writes, other.Reads);
+    /// <summary>Whether one of its single keys was in conflict with one in the queue, when it arrived.</summary>
+    public bool SharesKey { get; set; }
 
-    public bool DependsOn(ReadOnlySpan<byte> key)
+    /// <summary>Whether it reads more than single keys.</summary>
+    public bool ReadsRanges => Reads is not { HasRanges: false };
+
+    public bool WaitsFor(Latch earlier) => Overlap(Reads, earlier.Writes) || Overlap(Writes, earlier.Reads);
+
+    /// <inheritdoc cref="KeySet.Contains"/>
+    public bool DependsOn(ReadOnlySpan<byte> key, bool mayShareKey)
     {
-        for (var i = 0; i < Reads?.Count; i++)
-            if (Reads[i].Contains(key)) return true;
+        if (Reads?.Contains(key, mayShareKey) == true) return true;
         // No call depends on the partition's other keys, so their writes must not wait behind a queue of calls.
         return IsCut || (Reads is null && EtcdKeys.Contains(key));
     }
 
-    /// <summary>Replaces many ranges by one around them all, because latches are compared in pairs.</summary>
-    public static IReadOnlyList<KeyRange> Bounded(List<KeyRange> ranges) => ranges.Count <= 8 ? ranges
-        : [new KeyRange(ranges.Select(range => range.Start).Min(KeyComparer.Instance), ranges.Select(range => range.End).Max(KeyComparer.Instance))];
-
-    private static bool Overlap(IReadOnlyList<KeyRange>? some, IReadOnlyList<KeyRange>? others)
-    {
-        if (some is null || others is null) return true;
-        for (var i = 0; i < some.Count; i++)
-            for (var j = 0; j < others.Count; j++)
-                if (some[i].Overlaps(others[j])) return true;
-        return false;
-    }
+    private bool Overlap(KeySet? own, KeySet? other) => own is null || other is null || own.Overlaps(other, SharesKey);
 }

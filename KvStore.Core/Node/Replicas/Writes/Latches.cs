@@ -25,6 +25,10 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// A latch also waits for each system write in the log, because every call may read the revision of the last compaction. Otherwise a compaction at 2 would
 /// follow one at 4 that is not applied yet, and undo it.
 /// </para>
+/// <para>
+/// Hash tables have the single keys of the queue and of the log. So a call that shares no key costs a few look-ups for
+/// each of its keys. Only ranges are compared with each latch and each entry.
+/// </para>
 /// </remarks>
 /// <param name="propose">Continues with a plain write that has waited.</param>
 internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action<PendingWrite> propose)
@@ -34,7 +38,16 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     /// <summary>A shorter queue may wait for one slow call, and empties soon after it.</summary>
     private const int FewWaiting = 256;
 
+    /// <summary>Waiting plain writes copy so many keys. A further batch claims one range around its keys.</summary>
+    private const int MaxCopiedKeys = 8_192;
+
     private readonly List<Latch> _queue = [];
+    private readonly KeyCounts _read = new();
+    private readonly KeyCounts _written = new();
+    private int _copiedKeys;
+
+    /// <summary>It is valid for one term, because another leader may replace the entries.</summary>
+    private (UnappliedKeys? Keys, Term Term) _unapplied;
 
     public PauseBudget Pauses { get; } = new();
 
@@ -45,8 +58,15 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     {
         (latch.Term, latch.QueuedNs) = (raft.Term, shard.NowNs);
         if (latch.IsCut) Pauses.Begin(latch, shard.NowNs);
-        if (_queue.Count < MaxWaiting && !WouldWaitTooLong(latch)) _queue.Add(latch);
-        else Refuse(latch, WriteVerdict.Overloaded);
+        latch.SharesKey = _written.HasAny(latch.Reads) || _read.HasAny(latch.Writes);
+        if (_queue.Count >= MaxWaiting || WouldWaitTooLong(latch))
+        {
+            Refuse(latch, WriteVerdict.Overloaded);
+            return;
+        }
+
+        _queue.Add(latch);
+        Count(latch, 1);
     }
 
     /// <summary>Returns true if the write may be proposed now. Otherwise it waits here, or has been refused.</summary>
@@ -60,8 +80,8 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
             return isHeld;
         }
 
-        if (IsEmpty || write.IsSystem || write.IsDetached || !_queue.Exists(latch => !latch.IsReleased && Conflicts(write.Payload, latch))) return true;
-        Acquire(new Latch(RangesOf(write), write.DeadlineNs) { Waiting = write });
+        if (IsEmpty || write.IsSystem || write.IsDetached || !MustWait(write.Payload)) return true;
+        Acquire(new Latch(KeysOf(write), write.DeadlineNs) { Waiting = write });
         return false;
     }
 
@@ -74,6 +94,8 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     /// <summary>Grants latches and proposes writes as far as possible, and ends those that have expired or lost their leader.</summary>
     public void Advance()
     {
+        if (_unapplied.Term != raft.Term) _unapplied = (null, raft.Term);
+        _unapplied.Keys?.Forget(raft.Applied);
         if (IsEmpty) return;
         for (var at = 0; at < _queue.Count; at++)
         {
@@ -88,13 +110,27 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         }
 
         Pauses.Settle(shard.NowNs);
-        _queue.RemoveAll(static latch => latch.IsReleased);
+        RemoveReleased();
     }
 
     public void OnStopped()
     {
         foreach (var latch in _queue) Refuse(latch, WriteVerdict.NotPrimary);
-        _queue.Clear();
+        RemoveReleased();
+    }
+
+    private void RemoveReleased()
+    {
+        foreach (var latch in _queue)
+            if (latch.IsReleased) Count(latch, -1);
+        _queue.RemoveAll(static latch => latch.IsReleased);
+    }
+
+    private void Count(Latch latch, int times)
+    {
+        _read.Add(latch.Reads, times);
+        _written.Add(latch.Writes, times);
+        if (latch is { Waiting: not null, Writes: { } keys }) _copiedKeys += times * keys.Hashes.Length;
     }
 
     /// <summary>The transactions of one key commit one by one. Cuts and revocations name no keys, and always queue.</summary>
@@ -104,7 +140,8 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         foreach (var earlier in _queue)
         {
             if (shard.NowNs - earlier.QueuedNs <= shard.Backlog.MaxWaitNs) break;
-            if (earlier is { IsGranted: false, IsReleased: false, Writes: not null } && earlier.Overlaps(latch)) return true;
+            if (earlier is { IsGranted: false, IsReleased: false, Writes: not null } && latch.WaitsFor(earlier))
+                return true;
         }
 
         return false;
@@ -119,21 +156,34 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         else latch.Refused!(verdict);
     }
 
-    private static bool Conflicts(ReadOnlySpan<byte> write, Latch latch)
+    private bool MustWait(ReadOnlySpan<byte> write)
     {
+        var sharesKey = false;
         foreach (var operation in EntryOperations.Of(write))
         {
-            if (operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange) return true;
-            if (operation.Kind == EtcdImportOperations.Raise) return true;
-            if (ChangesKey(operation) && latch.DependsOn(operation.Key)) return true;
+            if (ChangesAllKeys(operation)) return _queue.Exists(static latch => !latch.IsReleased);
+            sharesKey = sharesKey || (ChangesKey(operation) && _read.Has(operation.Key));
         }
 
+        foreach (var latch in _queue)
+            if (!latch.IsReleased && (sharesKey || latch.ReadsRanges) && Conflicts(write, latch, sharesKey))
+                return true;
         return false;
     }
 
+    private static bool Conflicts(ReadOnlySpan<byte> write, Latch latch, bool mayShareKey)
+    {
+        foreach (var operation in EntryOperations.Of(write))
+            if (ChangesKey(operation) && latch.DependsOn(operation.Key, mayShareKey)) return true;
+        return false;
+    }
+
+    private static bool ChangesAllKeys(in WriteOperationView operation) =>
+        operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange or EtcdImportOperations.Raise;
+
     private static bool ChangesKey(in WriteOperationView operation) => operation.Kind != WriteKind.Check && !operation.IsOnLease;
 
-    private static IReadOnlyList<KeyRange>? RangesOf(PendingWrite write)
+    private KeySet? KeysOf(PendingWrite write)
     {
         var ranges = new List<KeyRange>();
         foreach (var operation in EntryOperations.Of(write.Payload))
@@ -142,17 +192,19 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
             if (ChangesKey(operation)) ranges.Add(KeyRange.OfKey(operation.Key));
         }
 
-        return Latch.Bounded(ranges);
+        var isTooLarge = ranges.Count > 1 && _copiedKeys + ranges.Count > MaxCopiedKeys;
+        return new KeySet(isTooLarge ? [KeySet.Around(ranges)] : ranges);
     }
 
     /// <summary>The search goes backwards and is remembered, so many writes that wait for one key cost one comparison each.</summary>
     private bool IsBlocked(int at)
     {
         var latch = _queue[at];
+        if (latch.LastConflict is not null) return false;
         if (latch.Blocker is { IsReleased: false }) return true;
         latch.Blocker = null;
         while (latch.Blocker is null && --at >= 0)
-            if (!_queue[at].IsReleased && _queue[at].Overlaps(latch)) latch.Blocker = _queue[at];
+            if (!_queue[at].IsReleased && latch.WaitsFor(_queue[at])) latch.Blocker = _queue[at];
         return latch.Blocker is not null;
     }
 
@@ -177,14 +229,43 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
 
     private LogIndex LastConflictOf(Latch latch)
     {
-        var index = raft.Log.LastIndex;
-        for (; index > raft.Applied; index = index.Previous)
+        var last = IndexNewEntries().LastWriteOf(latch.Reads ?? KeySet.Empty);
+        if (!latch.ReadsRanges) return last;
+        for (var index = raft.Log.LastIndex; index > last && index > raft.Applied; index = index.Previous)
         {
-            Invariant.Check(log.TryGet(index, out var payload)); // An entry stays in memory until it is applied.
-            var header = EntryHeader.Read(payload);
-            if (header.Kind == EntryKind.Merge || (header.Kind == EntryKind.Write && (header.IsSystem || Conflicts(payload, latch)))) break;
+            var payload = PayloadOf(index);
+            if (EntryHeader.Read(payload).Kind == EntryKind.Write && Conflicts(payload, latch, mayShareKey: false))
+                return index;
         }
 
-        return index;
+        return last;
+    }
+
+    private UnappliedKeys IndexNewEntries()
+    {
+        var keys = _unapplied.Keys ??= new UnappliedKeys();
+        keys.Forget(raft.Applied);
+        while (keys.Through < raft.Log.LastIndex)
+        {
+            var index = keys.Through = keys.Through.Next;
+            var payload = PayloadOf(index);
+            var header = EntryHeader.Read(payload);
+            if (header.Kind == EntryKind.Merge) keys.AddAll(index);
+            if (header.Kind != EntryKind.Write) continue;
+            if (header.IsSystem) keys.AddAll(index);
+            foreach (var operation in EntryOperations.Of(payload))
+            {
+                if (ChangesAllKeys(operation)) keys.AddAll(index);
+                else if (ChangesKey(operation) && EtcdKeys.Contains(operation.Key)) keys.Add(index, operation.Key);
+            }
+        }
+
+        return keys;
+    }
+
+    private ReadOnlySpan<byte> PayloadOf(LogIndex index)
+    {
+        Invariant.Check(log.TryGet(index, out var payload)); // An entry stays in memory until it is applied.
+        return payload;
     }
 }
