@@ -19,12 +19,12 @@ internal static class SlowPlan
 
     /// <summary>
     /// Large entries and Raft snapshots are sent one at a time, and each waits for a sync. The scenario avoids both, because the probe would measure
-    /// their queues, and not the election.
+    /// their queues, and not the election. With a small limit for appends, even a batch of small values would be large.
     /// </summary>
     public static Scenario ApplyTo(Scenario scenario, Prng random) => scenario with
     {
         ValueBytes = 40,
-        Options = scenario.Options with { WalRetentionBytes = 64L << 20 },
+        Options = scenario.Options with { WalRetentionBytes = 64L << 20, MaxAppendBytes = 256 << 10 },
         Faults = Draw(random, scenario.Nodes, scenario.DurationMs),
     };
 
