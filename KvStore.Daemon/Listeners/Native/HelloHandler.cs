@@ -146,7 +146,10 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     private Identity? FixedIdentityOf(FrameConnection connection, Hello hello)
     {
         if (connection.IsLocal) return Identity.Operator;
-        if (host.Cluster is not { Topology.IsSecured: true } || !hello.AuthProof.IsEmpty || hello.Incarnation == 0) return null;
+        if (!hello.AuthProof.IsEmpty || hello.Incarnation == 0) return null;
+
+        // A seed node may form its cluster at any moment, and would then refuse an anonymous caller.
+        if (!(host.Cluster?.Topology.IsSecured ?? connection.IsEncrypted)) return null;
         return connection.IsEncrypted ? Identity.Joining : Identity.Probe;
     }
 

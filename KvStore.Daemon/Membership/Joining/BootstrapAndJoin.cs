@@ -35,6 +35,9 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
     private volatile JoinClient? _client;
     private volatile StaticBootstrap? _static;
 
+    /// <summary>The last attempt that was refused. The cluster may have made its incarnation a member before.</summary>
+    private JoinClient? _refused;
+
     /// <summary>Null until an operator has told this node to get into a cluster.</summary>
     public JoinClient? JoinClient => _client;
 
@@ -127,6 +130,7 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
             await WaitForAsync(address, pending);
         else if (_client!.Refusal is { } refusal)
         {
+            _refused = _client;
             await GiveUpAsync();
             throw refusal;
         }
@@ -214,7 +218,8 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         var client = _client;
         try
         {
-            if (_client?.IsCancelled ?? _static is not { HasIncarnation: true }) lifecycle.DrawIncarnation();
+            if ((_client ?? _refused)?.IsCancelled ?? _static is not { HasIncarnation: true })
+                lifecycle.DrawIncarnation();
             var next = ClientFor(pending);
             await next.AskAsync(CancellationToken.None);
             pending.Write(platform.Files, config.DataDirectory);

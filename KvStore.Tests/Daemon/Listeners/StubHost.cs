@@ -29,6 +29,9 @@ internal sealed class StubHost : IListenerHost
 
     public ConcurrentQueue<(FrameType Type, byte[] Body, RequestContext Context)> Requests { get; } = new();
 
+    /// <summary>If it is set, it gets the requests instead of <see cref="Requests"/>.</summary>
+    public Action<FrameType, byte[], RequestContext>? Serve { get; set; }
+
     /// <summary>The reasons of all refusals and overloads.</summary>
     public ConcurrentQueue<string> Notes { get; } = new();
 
@@ -44,7 +47,7 @@ internal sealed class StubHost : IListenerHost
 
     public ExpiryMonitor Expiries { get; } = new();
 
-    public IReadOnlyList<TlsKey> Keys => Cluster!.Keys;
+    public IReadOnlyList<TlsKey> Keys => Cluster?.Keys ?? (field ??= [TlsKey.Of(_clusterSecret)]);
 
     public PeerLinks? Links => null;
 
@@ -63,7 +66,11 @@ internal sealed class StubHost : IListenerHost
 
     public HelloAck Introduce() => new() { Node = 1, ClusterId = 1 };
 
-    public void Handle(in RequestFrame request) => Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));
+    public void Handle(in RequestFrame request)
+    {
+        if (Serve is { } serve) serve(request.Type, request.Body.ToArray(), request.Context);
+        else Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));
+    }
 
     public string Name => "n1";
 
