@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace KvStore.Daemon.Api;
 
 /// <summary>One connection of the HTTP API. It has at most one request at a time.</summary>
-internal sealed class ApiConnection : ClientConnection
+internal sealed class ApiConnection : ClientConnection, ICaller
 {
     /// <summary>Enough for a prefix, a first key and a cursor of the largest size, with every byte percent-encoded.</summary>
     private const int MaxRequestLineBytes = 32 << 10;
@@ -66,6 +66,9 @@ internal sealed class ApiConnection : ClientConnection
         if (Link.Receiver.BytesConsumed > _arrived.Bytes) _arrived = (Link.Receiver.CountArrived(), nowNs);
         return nowNs - _arrived.AtNs;
     }
+
+    /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
+    public bool AwaitsAnswer(bool isPoll) => !Http.IsAborted && !(isPoll && Closing.IsCancellationRequested);
 
     public void OnSending() => _phase = Phase.Sending;
 

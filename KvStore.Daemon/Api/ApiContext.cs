@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Api.Waits;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
@@ -33,6 +34,11 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
 
     public MisplacedLeases MisplacedLeases { get; } = new();
 
+    public SharedReads SharedReads { get; } = new();
+
+    /// <summary>The time since boot.</summary>
+    public long NowMs => clock.BootTimeNs / 1_000_000;
+
     public NodeNames Names
     {
         get
@@ -60,6 +66,7 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
     public void Dispose()
     {
         AbandonedLocks.Close();
+        SharedReads.Dispose();
         Worker.Dispose();
     }
 

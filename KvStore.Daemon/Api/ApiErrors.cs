@@ -37,6 +37,8 @@ internal static class ApiErrors
 
     public static KvException Closing() => new(KvError.ShuttingDown, "the node has cancelled the wait, because the connection is closing");
 
+    public static KvException StaleWatch(string reason) => new(KvError.Unavailable, $"the watch is stale: {reason}");
+
     public static string WhereTheKeyGoes(string path) => $"the key follows a slash: {path}/KEY, or {path}/?key=KEY";
 
     /// <summary>Text of the request, as a message repeats it.</summary>

@@ -4,7 +4,6 @@ using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -15,9 +14,6 @@ namespace KvStore.Daemon.Api;
 /// <summary>A request as its route sees it. Input that the route does not declare is refused, so none is ignored silently.</summary>
 internal sealed class ApiRequest : IDisposable
 {
-    /// <summary>An event loop copies or renders so many bytes itself.</summary>
-    private const int SmallBytes = 64 << 10;
-
     private const string HowToList = "to list keys, use GET /v1/keys?prefix=PREFIX, without a slash after keys";
 
     /// <summary>A write that ignored one of these would do something else than the client has asked for. Only the first binds a read.</summary>
@@ -117,16 +113,10 @@ internal sealed class ApiRequest : IDisposable
     public async ValueTask<HttpResponse> NegotiateAsync(HttpResponse response)
     {
         if (response.ContentType != Success.JsonLines || !PrefersJsonTo(Success.JsonLines)) return response;
-        await LeaveLoopForAsync(response.Body.Length);
+        await Calls.LeaveLoopForAsync(response.Body.Length);
         byte[] array = [(byte)'[', .. response.Body.Span.TrimEnd((byte)'\n'), (byte)']'];
         array.AsSpan().Replace((byte)'\n', (byte)',');
         return response with { ContentType = Success.Json, Body = array };
-    }
-
-    /// <summary>Continues on the node's worker if there are too many bytes for an event loop.</summary>
-    public async ValueTask LeaveLoopForAsync(long bytes)
-    {
-        if (bytes > SmallBytes) await Node.Worker.SwitchTo(Connection.Host);
     }
 
     /// <summary>Passes the updates of a watch without values to a function, until that returns false or the token is cancelled.</summary>
@@ -140,7 +130,7 @@ internal sealed class ApiRequest : IDisposable
             {
                 // Tick notices this only once a second. Meanwhile a client that has left could get a lock.
                 if (Connection.HasEnded) throw ApiErrors.Closing();
-                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"the watch is stale: {reason}");
+                if (update.StaleReason is { } reason) throw ApiErrors.StaleWatch(reason);
                 if (!await take(update)) return;
             }
         }
@@ -148,23 +138,6 @@ internal sealed class ApiRequest : IDisposable
         {
             if (Connection.Closing.IsCancellationRequested) throw ApiErrors.Closing();
         }
-    }
-
-    /// <summary>Reserves the memory for rendering keys and values as JSON, which may take six times their size.</summary>
-    /// <param name="copies">How many copies of the JSON the caller makes.</param>
-    /// <exception cref="KvException">There is no memory for it now, or there never will be.</exception>
-    public async ValueTask ReserveJsonAsync(IEnumerable<ReadOnlyMemory<byte>> fields, long otherBytes, int copies)
-    {
-        var bytes = fields.Sum(field => (long)field.Length);
-        if (bytes + otherBytes <= SmallBytes) return;
-        await LeaveLoopForAsync(bytes + otherBytes);
-        var needed = copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span)));
-        if (bytes + needed > Limits.ConnectionBytes - Limits.LargeFrameBytes)
-            throw new KvException(KvError.TooLarge, "a value is too large for JSON")
-            {
-                Advice = "read it with format=raw, and list with keys_only=true",
-            };
-        if (!Connection.Reservation.TryAdd(needed)) throw ApiErrors.NoMemory();
     }
 
     /// <summary>A body of known length is refused, or gets its memory, before the client is asked to send it.</summary>
@@ -195,7 +168,7 @@ internal sealed class ApiRequest : IDisposable
             throw ApiErrors.Invalid($"the body is incomplete: {e.Message}");
         }
 
-        await LeaveLoopForAsync(_body.Length);
+        await Calls.LeaveLoopForAsync(_body.Length);
     }
 
     public void Dispose() => _body.Dispose();

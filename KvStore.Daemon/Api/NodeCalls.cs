@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Watching;
@@ -9,11 +10,19 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Api;
 
-/// <summary>Sends native requests to the node, on behalf of one HTTP request. Each fails only with a <see cref="KvException"/>.</summary>
+/// <summary>
+/// Sends native requests to the node for one caller, and reserves the memory of their results. Each fails only with a
+/// <see cref="KvException"/>.
+/// </summary>
 /// <param name="timeout">The time limit of each request.</param>
-internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Principal principal, TimeSpan timeout, TraceContext trace) : IPollTransport
+internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal principal, TimeSpan timeout, TraceContext trace) : IPollTransport
 {
+    /// <summary>An event loop copies or renders so many bytes itself.</summary>
+    private const int SmallBytes = 64 << 10;
+
     public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(5);
+
+    public TimeSpan Timeout => timeout;
 
     /// <exception cref="KvException">The node has no cluster.</exception>
     public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
@@ -28,7 +37,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
 
     bool IPollTransport.IsClosed => false;
 
-    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout, trace) { Origin = Origin };
+    public NodeCalls WithDefaultTimeout() => new(node, caller, principal, DefaultTimeout, trace) { Origin = Origin };
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
 
@@ -82,6 +91,29 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     public IAsyncEnumerable<WatchUpdate> WatchAsync(byte[] prefix, WatchOptions options, CancellationToken cancellation) =>
         Watcher.RunAsync(this, prefix, options with { KeysOnly = true, Timeout = timeout }, cancellation);
 
+    /// <summary>Continues on the node's worker if there are too many bytes for an event loop.</summary>
+    public async ValueTask LeaveLoopForAsync(long bytes)
+    {
+        if (bytes > SmallBytes) await node.Worker.SwitchTo(caller.Address.Host);
+    }
+
+    /// <summary>Reserves the memory for rendering keys and values as JSON, which may take six times their size.</summary>
+    /// <param name="copies">How many copies of the JSON the caller makes.</param>
+    /// <exception cref="KvException">There is no memory for it now, or there never will be.</exception>
+    public async ValueTask ReserveJsonAsync(IEnumerable<ReadOnlyMemory<byte>> fields, long otherBytes, int copies)
+    {
+        var bytes = fields.Sum(field => (long)field.Length);
+        if (bytes + otherBytes <= SmallBytes) return;
+        await LeaveLoopForAsync(bytes + otherBytes);
+        var needed = copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span)));
+        if (bytes + needed > Limits.ConnectionBytes - Limits.LargeFrameBytes)
+            throw new KvException(KvError.TooLarge, "a value is too large for JSON")
+            {
+                Advice = "read it with format=raw, and list with keys_only=true",
+            };
+        if (caller.Reservation?.TryAdd(needed) != true) throw ApiErrors.NoMemory();
+    }
+
     /// <summary>The first poll goes to this node, whose reply names the primaries.</summary>
     ValueTask<IReadOnlyList<ushort>> IPollTransport.PrimariesAsync(TimeSpan timeout, CancellationToken cancellation) =>
         Topology is { Level.Trial: >= FeatureLevel.Coordination } topology ? new(new ushort[topology.PartitionCount]) : throw IPollTransport.NeedsUpgrade();
@@ -99,7 +131,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0, Author? author = null, bool isKept = true)
         where TBody : struct, IRequestBody
     {
-        var call = new Request<T>(this, connection, due, decode, isKept);
+        var call = new Request<T>(this, caller, caller.Reservation, due, decode, isKept);
         var context = new RequestContext
         {
             Sink = call,
@@ -107,7 +139,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
             DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
             Principal = principal,
             Author = author,
-            Client = connection.Address,
+            Client = caller.Address,
             Trace = trace,
         };
         using var body = new FrameBuffer();
@@ -118,15 +150,17 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     private void NoteError(KvError error) => node.Host.Activity.OnError(principal.Author, error);
 
     /// <param name="due">The type of the answer.</param>
-    private sealed class Request<T>(NodeCalls calls, ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode, bool isKept)
-        : LocalRequest<T>(connection.Reservation, connection.Loop)
+    private sealed class Request<T>(
+        NodeCalls calls, ICaller caller, MemoryReservation? memory, FrameType due, Func<ReadOnlySpan<byte>, T> decode,
+        bool isKept)
+        : LocalRequest<T>(memory, caller.Loop)
     {
-        /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
-        public override bool IsOpen =>
-            !connection.Http.IsAborted && !(due == FrameType.ChangesReply && connection.Closing.IsCancellationRequested);
+        private readonly ClientMemory.Account? _account = memory?.Account;
+
+        public override bool IsOpen => caller.AwaitsAnswer(isPoll: due == FrameType.ChangesReply);
 
         public override int CapacityBytes =>
-            (int)Math.Max(ClientMemory.StepBytes, connection.Memory.ResponseCapacityBytes);
+            (int)Math.Max(ClientMemory.StepBytes, _account?.ResponseCapacityBytes ?? int.MaxValue);
 
         /// <summary>The answer to a write must not become a refusal, and that to a poll is dropped at once. Sizes have their own memory.</summary>
         protected override bool NeedsMemory(in Answer answer) =>
@@ -138,7 +172,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         protected override Exception FailureOf(ErrorReply error)
         {
             calls.NoteError(error.Code);
-            if (error.Code == KvError.Overloaded) connection.WasRefusedByNode = true;
+            if (error.Code == KvError.Overloaded && caller is ApiConnection connection) connection.WasRefusedByNode = true;
             return new KvException(error, due == FrameType.WriteReply && error.Outcome == Outcome.None ? Outcome.Unknown : error.Outcome);
         }
 

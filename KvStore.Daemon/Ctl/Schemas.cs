@@ -43,6 +43,7 @@ internal static class Schemas
         (MembersDocument.Schema, MembersDocument.JsonSchema),
         (OperationDocument.Schema, OperationDocument.JsonSchema),
         (OverviewDocument.Schema, OverviewDocument.JsonSchema),
+        (DeletedDocument.Schema, DeletedDocument.JsonSchema),
         (PrefixDocument.Schema, PrefixDocument.JsonSchema),
         (ProgressDocument.Schema, ProgressDocument.JsonSchema),
         (ReadDocument.Schema, ReadDocument.JsonSchema),

@@ -134,7 +134,8 @@ internal static class MetricTable
 
     private static SampledMetric[] Coordination =>
     [
-        Gauge("kvd_watchers", "Watchers that this node serves. A watch counts at each node that leads one of its partitions.", s => s.Counters.Watchers),
+        Gauge("kvd_watchers", "Watchers that this node serves. A watch counts at each node that leads one of its partitions. "
+            + "HTTP waits that share a watch count once.", s => s.Counters.Watchers),
         Gauge("kvd_watch_feeds", "Prefixes and keys that were watched on this node within the last minute.", s => s.Counters.Feeds),
         Gauge("kvd_watch_feed_bytes", "Memory of the changes that this node keeps for watchers.", s => s.Counters.FeedBytes),
         Counter("kvd_watch_gaps_total", "Times that a watcher had to list a partition again, after a failover or because it was too slow.",

@@ -23,6 +23,9 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
     private readonly long _halfBytes = sharedBytes / 2;
     private int _connections;
 
+    /// <summary>What the node keeps between two requests of a client, only to save work. No request depends on it.</summary>
+    public FairShares Retained { get; } = new(sharedBytes / 8);
+
     /// <summary>The allowance of one connection, which shrinks as their number grows.</summary>
     private long Own => Math.Min(MaxOwnBytes, OwnBytes / Math.Max(1, Volatile.Read(ref _connections)));
 
@@ -42,6 +45,8 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
             (_memory, _host) = (memory, host);
             Interlocked.Increment(ref memory._connections);
         }
+
+        public ClientMemory Pool => _memory;
 
         /// <summary>A lower bound on the bytes that can still be reserved.</summary>
         public long CapacityBytes => CapacityWith(_memory._shared.CapacityOf(_host));

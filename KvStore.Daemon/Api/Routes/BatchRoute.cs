@@ -52,7 +52,7 @@ internal static class BatchRoute
             throw await request.Node.MisplacedLeases.ExplainAsync(request, operations[failure.Operation.Value].Lease) ?? failure;
         }
 
-        await request.LeaveLoopForAsync(operations.Sum(operation => LineBytes + operation.Key.Length));
+        await request.Calls.LeaveLoopForAsync(operations.Sum(operation => LineBytes + operation.Key.Length));
         var (body, names, elapsedUs) = (new ArrayBufferWriter<byte>(), request.Node.Names, request.ElapsedUs);
         foreach (var (operation, result) in operations.Zip(results))
         {

@@ -44,10 +44,10 @@ internal static class ConditionalWrite
         while (true)
         {
             var tag = EntityTag.Of(await request.Calls.GetSizeAsync(request.Key, ReadConsistency.Quorum));
-            var holds = EntityTag.IsIn(tag, request.Text(IfMatch) ?? tag, orVersion: true)
-                && !EntityTag.IsIn(tag, request.Text(IfNoneMatch) ?? "", orVersion: true);
+            var holds = EntityTag.IsIn(tag, EntityTag.TagsOf(request.Text(IfMatch) ?? tag), orVersion: true)
+                && !EntityTag.IsIn(tag, EntityTag.TagsOf(request.Text(IfNoneMatch) ?? ""), orVersion: true);
             var condition = holds ? ConditionOf(tag)!.Value : s_never;
-            await request.LeaveLoopForAsync(operation.Value.Length);
+            await request.Calls.LeaveLoopForAsync(operation.Value.Length);
             try
             {
                 return await WriteRoutes.ApplyAsync(request, operation with { Condition = condition });

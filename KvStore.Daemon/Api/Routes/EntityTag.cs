@@ -28,8 +28,11 @@ internal static class EntityTag
     public static string[] ListOf(string field) =>
         field.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
-    /// <summary>Whether an If-Match or If-None-Match field has a tag.</summary>
+    /// <summary>Returns the unquoted tags of an If-Match or If-None-Match field.</summary>
+    public static string[] TagsOf(string field) => Array.ConvertAll(ListOf(field), Unquoted);
+
+    /// <summary>Whether the tags of such a field match a tag.</summary>
     /// <param name="orVersion">Whether a record's version counts as well.</param>
-    public static bool IsIn(string tag, string field, bool orVersion = false) => ListOf(field).Select(Unquoted)
-        .Any(listed => listed == "*" ? tag != Absent : listed == tag || (orVersion && listed == tag.Split('@')[0]));
+    public static bool IsIn(string tag, string[] tags, bool orVersion = false) =>
+        tags.Contains(tag) || (tag != Absent && tags.Contains("*")) || (orVersion && tags.Contains(tag.Split('@')[0]));
 }

@@ -43,7 +43,7 @@ internal static class GetManyRoute
         }
 
         var fields = results.Select(result => result.Value).Concat(keys.Select(key => (ReadOnlyMemory<byte>)key));
-        await request.ReserveJsonAsync(fields, LineBytes * keys.Count, copies: 2);
+        await request.Calls.ReserveJsonAsync(fields, LineBytes * keys.Count, copies: 2);
         var (body, elapsedUs) = (new ArrayBufferWriter<byte>(), request.ElapsedUs);
         foreach (var (key, result) in keys.Zip(results))
         {

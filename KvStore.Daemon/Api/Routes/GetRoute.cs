@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Daemon.Api.Waits;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -37,27 +38,36 @@ internal static class GetRoute
 
     private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
-        var isJson = request.Get(s_isJson) ?? request.PrefersJsonTo(Success.Bytes);
-        return new ConditionalRead(request, request.Key, isKey: true, consistency => ReadAsync(request, consistency, isJson, sizeOnly: request.IsHead))
+        // A malformed format is refused before the read.
+        _ = request.Get(s_isJson);
+        return new ConditionalRead(
+            request, consistency => ReadAsync(request, consistency, sizeOnly: request.IsHead), () => new SharedKey(request.Key))
         {
-            Peek = MayHaveValue(request) ? consistency => ReadAsync(request, consistency, isJson, sizeOnly: true) : null,
+            Peek = MayHaveValue(request) ? consistency => ReadAsync(request, consistency, sizeOnly: true) : null,
         }.RespondAsync();
     }
 
     /// <summary>A client that knows the key only as absent needs any value that there is.</summary>
     private static bool MayHaveValue(ApiRequest request) => request.Text(Parameters.IfNoneMatch) is { } known && EntityTag.Unquoted(known) != EntityTag.Absent;
 
-    private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool isJson, bool sizeOnly)
+    private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool sizeOnly)
     {
         var result = await (sizeOnly ? request.Calls.GetSizeAsync(request.Key, consistency) : request.Calls.GetAsync(request.Key, consistency));
+        return ReadingOf(result, consistency, isComplete: result.OmittedBytes == 0 || request.IsHead);
+    }
+
+    private static Reading ReadingOf(ReadResult result, ReadConsistency consistency, bool isComplete)
+    {
         var tag = EntityTag.Of(result);
-        if (result.Found && request.IsHead) return new Reading(tag, Render: () => new(HeadOf(result, tag, isJson)));
-        if (result.OmittedBytes > 0) return new Reading(tag);
-        return new Reading(tag, Render: async () =>
+        return new Reading(tag, result.Found ? result.ExpiresAtMs : null, isComplete ? RenderAsync : null);
+
+        async ValueTask<HttpResponse> RenderAsync(ApiRequest request)
         {
-            if (isJson) await request.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
+            var isJson = request.Get(s_isJson) ?? request.PrefersJsonTo(Success.Bytes);
+            if (result.Found && request.IsHead) return HeadOf(result, tag, isJson);
+            if (isJson) await request.Calls.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
             return BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) };
-        });
+        }
     }
 
     /// <summary>The length of a JSON document depends on the bytes of the value, so it is left out (RFC 9110, section 9.3.2).</summary>
@@ -86,4 +96,28 @@ internal static class GetRoute
         ("Kvd-Expires-At", result is { Found: true, ExpiresAtMs: { } atMs } ? DocumentWriter.MomentText((long)atMs) : null),
         ("Kvd-Lease", result is { Found: true, Lease: not 0 } ? $"{result.Lease:x16}" : null),
     ];
+
+    /// <summary>
+    /// Waits share only a small value. Each reads a larger one itself when it has changed, as its host's memory allows.
+    /// </summary>
+    private sealed class SharedKey(byte[] key) : ISharedQuery
+    {
+        private const int SmallBytes = 4 << 10;
+
+        private bool _isSmall;
+
+        public QueryId Id => new(key, IsKey: true, Options: "");
+
+        public long RetainedBytes => 0;
+
+        public async ValueTask<Reading> ReadAsync(NodeCalls calls, Action onProgress)
+        {
+            const ReadConsistency quorum = ReadConsistency.Quorum;
+            var result = await (_isSmall ? calls.GetAsync(key, quorum) : calls.GetSizeAsync(key, quorum));
+            _isSmall = result.OmittedBytes + result.Value.Length <= SmallBytes;
+            return ReadingOf(result, quorum, isComplete: _isSmall && result.OmittedBytes == 0);
+        }
+
+        public void Forget() => _isSmall = false;
+    }
 }

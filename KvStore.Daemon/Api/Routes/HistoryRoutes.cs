@@ -101,7 +101,7 @@ internal static class HistoryRoutes
     {
         var lines = histories.SelectMany(history => KeyChangeDocument.NewestFirst(history, sinceMs), (history, pair) => (history, pair.Change)).ToList();
         var fields = lines.SelectMany(line => new[] { line.history.Key, line.Change.Value.GetValueOrDefault() });
-        await request.ReserveJsonAsync(fields, (long)LineBytes * lines.Count, copies: 2);
+        await request.Calls.ReserveJsonAsync(fields, (long)LineBytes * lines.Count, copies: 2);
         var body = new ArrayBufferWriter<byte>();
         foreach (var (history, change) in lines)
         {

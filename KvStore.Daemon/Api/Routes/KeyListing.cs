@@ -27,6 +27,8 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter, string? pa
     private int _scans;
     private long _readBytes;
 
+    public ScanRequest First => first;
+
     public List<Line> Lines { get; } = [];
 
     /// <summary>The weakest consistency of the scans.</summary>

@@ -99,7 +99,9 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         if (type != Success.JsonLines) return [(type, _schemas.Of(own))];
         var all = route.Successes.SelectMany(success => success.Contents).SelectMany(each => each.Schemas).Distinct();
         var line = new JsonObject { ["anyOf"] = new JsonArray([.. own.Select(name => _schemas.Of([name]))]) };
-        var array = OpenApiSchemas.ArrayOf(_schemas.Of(all));
+
+        // A deletion fits the type of a listing's other lines, whose name generated clients have.
+        var array = OpenApiSchemas.ArrayOf(_schemas.Of(all.Except([DeletedDocument.Schema])));
         return [(Success.Json, array), (type, own.Length > 1 ? line : _schemas.Of(own))];
     }
 

@@ -37,7 +37,7 @@ internal static class UndoRoutes
     private static async ValueTask<HttpResponse> ListAsync(ApiRequest request)
     {
         var commands = await PlannerOf(request).ListAsync(HistoryRoutes.PrefixOf(request));
-        await request.ReserveJsonAsync(commands.Select(command => command.Prefix), ItemBytes * commands.Count, copies: 3);
+        await request.Calls.ReserveJsonAsync(commands.Select(command => command.Prefix), ItemBytes * commands.Count, copies: 3);
         var body = new ArrayBufferWriter<byte>();
         foreach (var command in commands)
         {
@@ -54,7 +54,7 @@ internal static class UndoRoutes
         {
             var plan = await PlanOfAsync(request);
             var fields = plan.Steps.SelectMany(step => new[] { step.Key, step.Write?.Value ?? default, step.CurrentValue });
-            await request.ReserveJsonAsync(fields, (long)ItemBytes * plan.Steps.Count, copies: 2);
+            await request.Calls.ReserveJsonAsync(fields, (long)ItemBytes * plan.Steps.Count, copies: 2);
             var token = request.Principal.Token?.Name ?? "";
             using var document = new UndoPlanDocument(plan, request.Calls.Topology.PartitionCount) { Token = token }.Json();
             return HttpResponse.Json(document.Finish());

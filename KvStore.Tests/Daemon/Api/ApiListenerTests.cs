@@ -162,6 +162,7 @@ internal sealed class ApiListenerTests
     public async Task A_wait_for_a_key_asks_for_no_value()
     {
         using var waiting = await _api.BeginAsync($"GET /v1/keys/k?wait=1m {s_head}If-None-Match: \"absent\"\r\n\r\n");
+        await AnswerGetAsync(sizesOnly: true, new ReadResult { Found = false, Achieved = ReadConsistency.Quorum });
         await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
         _host.Requests.Single().Type.ShouldBe(FrameType.Changes);
         ChangesRequest.Decode(_host.Requests.Single().Body).KeysOnly.ShouldBeTrue();
@@ -227,25 +228,6 @@ internal sealed class ApiListenerTests
         var found = new ReadResult { Found = true, Value = Encoding.ASCII.GetBytes(new string(letter, bytes)), Achieved = ReadConsistency.Local };
         _host.Requests.Single().Context.Reply(FrameType.GetReply, output => GetReply.Encode(output, [found]));
         (await get).Expect(status);
-    }
-
-    [Test]
-    public async Task A_listing_whose_watch_was_silent_ends_with_a_read_and_not_with_304()
-    {
-        var empty = new ScanPage { Records = [], Achieved = ReadConsistency.Quorum };
-        var tag = new KeyListing(new ScanRequest(), []);
-        tag.Add(new ScanRequest(), empty);
-        var waiting = _api.SendAsync("GET /v1/keys?wait=200ms", null, $"If-None-Match: {tag.Hash()}");
-        (await ScanAsync(0)).Reply(FrameType.ScanReply, output => ScanReply.Encode(output, empty));
-        (await ScanAsync(1)).Reply(ErrorReply.Refusal(KvError.NoQuorum, "outage", isWrite: false));
-        (await waiting).Expect(503);
-
-        async Task<RequestContext> ScanAsync(int number)
-        {
-            var scans = _host.Requests.Where(request => request.Type == FrameType.Scan).Skip(number);
-            await Eventually.HoldsAsync(scans.Any);
-            return scans.First().Context;
-        }
     }
 
     [Test]

@@ -1312,6 +1312,7 @@ _kvctl() {
             'kvd.connect/1'
             'kvd.count/1'
             'kvd.delete/1'
+            'kvd.deleted/1'
             'kvd.doctor/1'
             'kvd.drain/1'
             'kvd.error/1'

@@ -37,7 +37,6 @@ internal sealed class ApiWaitTests
 
         async Task<bool> AfterAsync(string write)
         {
-            await _cluster.AwaitWatchersAsync(any: false);
             var waiting = _api.SendAsync($"GET /v1/{target}wait=1m", null, $"If-None-Match: {tag}");
             await _cluster.AwaitWatchersAsync(any: true);
             (await _api.SendAsync(write, write.StartsWith('P') ? "v" : null)).Expect(200);
@@ -61,6 +60,25 @@ internal sealed class ApiWaitTests
             (await writer.SendAsync($"PUT /v1/keys/loop/{i}", "v")).Expect(200);
             (await waiting).Expect(200).Keys.Length.ShouldBe(i);
             tag = (await waiting).ETag;
+        }
+    }
+
+    [Test]
+    public async Task Waits_for_one_key_get_it_in_their_own_formats()
+    {
+        var tag = "absent";
+        foreach (var value in (string[])["small", new('x', 100_000), new('y', 100_000), "small again"])
+        {
+            const string target = "/v1/keys/formats?wait=1m";
+            var waits = ((string[])[$"GET {target}", $"GET {target}&format=json", $"HEAD {target}"])
+                .Select(request => _api.SendAsync(request, null, $"If-None-Match: {tag}")).ToList();
+            await _cluster.AwaitWatchersAsync(any: true);
+
+            tag = (await _api.SendAsync("PUT /v1/keys/formats", value)).Expect(200).ETag;
+
+            (await waits[0]).Expect(200).Text.ShouldBe(value);
+            (await waits[1]).Expect(200)["value"].ShouldContain(value);
+            (await waits[2]).Expect(200).Headers["Content-Length"].ShouldBe($"{value.Length}");
         }
     }
 

@@ -6,7 +6,7 @@ internal static class PlantedCatalogue
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
         .. RaftBugs.All, .. MoveBugs.All, .. SiteBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All,
-        .. StorageBugs.All, .. EarlyApplyBugs.All, .. MembershipBugs.All,
+        .. StorageBugs.All, .. EarlyApplyBugs.All, .. MembershipBugs.All, .. SharedWaitBugs.All,
         .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All,
         .. EtcdBugs.All.Select(bug => bug with { SeedRange = Runs.Scenario.EtcdSeeds }),
     ];

@@ -1,0 +1,63 @@
+using System.Buffers;
+using System.Buffers.Text;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Api.Routes;
+
+/// <summary>Renders one reading of a page, whole or as a delta. Requests that need the same body share it.</summary>
+/// <param name="history">It ends with this reading. Null if there are no deltas.</param>
+internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string tag, PageHistory? history)
+{
+    /// <summary>About the size of a line without its key and value.</summary>
+    private const int LineBytes = 300;
+
+    private Dictionary<string, Task<HttpResponse>>? _byBase;
+    private Task<HttpResponse>? _whole;
+
+    public Reading Reading => new(tag, listing.Lines.Min(line => line.Record.ExpiresAtMs), request => new(For(request)));
+
+    private Task<HttpResponse> Whole =>
+        _whole ??= RenderAsync([.. listing.Lines.Select((line, at) => new PageChange(line.Record.Key, at))], baseTag: null);
+
+    private Task<HttpResponse> For(ApiRequest request)
+    {
+        if (history is null || request.Get(Parameters.Delta) != true) return Whole;
+        if (EntityTag.TagsOf(request.Text(Parameters.IfNoneMatch) ?? "") is not [var known]) return Whole;
+        if ((_byBase ??= []).TryGetValue(known, out var response)) return response;
+        return _byBase[known] = history.Since(known) is { } changes ? RenderAsync(changes, known) : Whole;
+    }
+
+    private async Task<HttpResponse> RenderAsync(List<PageChange> changes, string? baseTag)
+    {
+        await calls.ReserveJsonAsync(changes.SelectMany(FieldsOf), LineBytes * changes.Count, copies: 2);
+        var body = new ArrayBufferWriter<byte>(1 + (LineBytes * changes.Count));
+        var cursor = listing.Next is { } next ? ListRoute.CursorOf(listing.First.Prefix.Span, next) : null;
+        foreach (var change in changes)
+        {
+            using var document = change.Line is { } at ? DocumentOf(at, cursor) : DeletedDocument.Json(change.Key.Span);
+            body.Write(document.Finish().Span);
+        }
+
+        return new HttpResponse(200, Success.JsonLines, body.WrittenMemory)
+        {
+            Headers =
+            [
+                EntityTag.Header(tag), ("Kvd-Cursor", cursor is null ? null : Base64Url.EncodeToString(cursor)),
+                ("Kvd-Achieved", listing.Achieved.Name()), ("Kvd-Delta-Of", baseTag),
+            ],
+        };
+    }
+
+    private ReadOnlyMemory<byte>[] FieldsOf(PageChange change) =>
+        change.Line is { } at && listing.Lines[at] is { IsFolded: false } line ? [change.Key, line.Record.Value] : [change.Key];
+
+    private DocumentWriter DocumentOf(int at, byte[]? cursor)
+    {
+        var (line, isLast) = (listing.Lines[at], at == listing.Lines.Count - 1);
+        if (line.IsFolded) return PrefixDocument.Json(line.CommonPrefix.Span);
+        var page = isLast ? line.Page with { More = cursor is not null, Cursor = cursor } : line.Page;
+        return ScanDocument.Json(line.Record, page, listing.First.Consistency, !listing.First.KeysOnly, isLast);
+    }
+}
