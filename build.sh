@@ -219,7 +219,7 @@ format() {
 lint_clients() {
   need_client_linters
   mypy --strict --python-version 3.9 --cache-dir /dev/null packaging/clients/kvd.py
-  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/Processes/Clients KvStore.Tests/Qualification
+  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/{Processes/Clients,Qualification,Chaos}
   tsc --project packaging/clients
   say "mypy, flake8 and tsc passed the clients"
 }

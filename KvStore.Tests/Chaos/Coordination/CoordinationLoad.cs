@@ -2,6 +2,8 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
 using KvStore.Tests.Chaos.Load;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Releases;
+using KvStore.Tests.Tidy;
 
 namespace KvStore.Tests.Chaos.Coordination;
 
@@ -47,7 +49,29 @@ internal sealed class CoordinationLoad : IAsyncDisposable
 
     public string Summary =>
         $"{Watches.Summary}\nadds: {_counters.Sum(each => each.Acknowledged)} acknowledged, {_counters.Sum(each => each.Unknown)} unknown\n"
-        + $"locks: {_locks.Sum(each => each.Acquired)} acquired, {_locks.Sum(each => each.Lost)} lost";
+        + $"locks: {_locks.Sum(each => each.Acquired)} acquired, {_locks.Sum(each => each.Lost)} lost"
+        + string.Concat(Watches.Scripts.Select(script => $"\n{script}: {script.Copies} copies, {script.Locks} locks"));
+
+    /// <summary>Adds the Python and Node clients of this checkout and of the newest release. All contend for one lock.</summary>
+    /// <param name="directory">Gets the released clients.</param>
+    public void AddScripts(string directory, ChaosJournal journal)
+    {
+        const string clients = "packaging/clients";
+        var archive = Path.Combine(directory, "clients.tar");
+        SystemTool.Run("git", "-C", SourceFiles.Root, "archive", "-o", archive, Release.Newest, clients);
+        SystemTool.Run("tar", "-xf", archive, "-C", directory);
+        Watches.Scripts.AddRange(
+            from root in (string[])[SourceFiles.Root, directory]
+            from runtime in (string[])["threads", "asyncio", "node"]
+            select new ScriptClient(runtime, Path.Combine(root, clients), _locks[0], journal));
+    }
+
+    /// <summary>Gives the scripts the addresses of these nodes.</summary>
+    public Task UseAsync(IEnumerable<ChaosNode> nodes)
+    {
+        var urls = string.Join(',', nodes.Select(node => $"http://{node.ApiEndpoint}"));
+        return Task.WhenAll(Watches.Scripts.Select(script => script.UseAsync(urls)));
+    }
 
     /// <summary>Stops the adders, the contenders and the writer. The watchers continue.</summary>
     public async Task StopAsync()

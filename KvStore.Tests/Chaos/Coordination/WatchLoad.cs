@@ -16,10 +16,17 @@ internal sealed class WatchLoad : IAsyncDisposable
 {
     public const string Prefix = CoordinationLoad.Prefix + "pairs/";
 
+    /// <summary>The end of a value that has a time to live.</summary>
+    public const string Expires = "+ttl";
+
     private const int Pairs = 100;
     private const int WritePeriodMs = 40;
     private const int EnoughChanges = 100;
     private static readonly TimeSpan s_equalWithin = TimeSpan.FromSeconds(5);
+
+    /// <summary>An HTTP client notices a dead node only when its wait of ten seconds and its timeout have passed.</summary>
+    private static readonly TimeSpan s_scriptEqualWithin = TimeSpan.FromSeconds(25);
+
     private static readonly TimeSpan s_giveUpAfter = TimeSpan.FromSeconds(45);
     private static readonly WriteOptions s_write = WriteOptions.Strong with { Timeout = TimeSpan.FromMilliseconds(500) };
 
@@ -43,6 +50,9 @@ internal sealed class WatchLoad : IAsyncDisposable
         _writer = ClientLoop.RunAsync("the writer of pairs", WritePeriodMs, WriteAsync, journal, _stopWriting.Token);
     }
 
+    /// <summary>Other processes that watch the pairs.</summary>
+    public List<ScriptClient> Scripts { get; } = [];
+
     public string Summary => string.Create(CultureInfo.InvariantCulture,
         $"watchers: {_watchers.Count}, with {_watchers.Sum(each => each.Changes)} changes ({_watchers.Sum(each => each.Gaps)} after a gap); "
         + $"a copy equalled a quorum scan {_comparisons} times, after at most {_longestSeconds:F1} s");
@@ -63,7 +73,8 @@ internal sealed class WatchLoad : IAsyncDisposable
         try
         {
             var compared = _watchers.Where(each => (each.IsOfPairs || _writer.IsCompleted) && HasEndpoint(each));
-            var results = await Task.WhenAll(compared.Select(each => CompareAsync(each, watch)));
+            var results = await Task.WhenAll(compared.Select(each => CompareAsync(each, watch))
+                .Concat(Scripts.Select(each => CompareAsync(each, watch))));
             _comparisons += results.Count(isEqual => isEqual);
             _longestSeconds = Math.Max(_longestSeconds, watch.Elapsed.TotalSeconds);
             return results.All(isEqual => isEqual);
@@ -91,6 +102,7 @@ internal sealed class WatchLoad : IAsyncDisposable
     {
         await StopWritingAsync();
         foreach (var watcher in _watchers) await watcher.DisposeAsync();
+        Scripts.ForEach(script => script.Dispose());
         _stopWriting.Dispose();
         _writing.Dispose();
     }
@@ -99,8 +111,27 @@ internal sealed class WatchLoad : IAsyncDisposable
     private bool HasEndpoint(Watcher watcher) => !_unrouted.Contains(watcher)
         || _client.KnownTopology!.Members.Any(member => member.State != MemberState.Vacant && _firstMembers.Contains(member.Node));
 
-    /// <summary>Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.</summary>
     private async Task<bool> CompareAsync(Watcher watcher, Stopwatch watch)
+    {
+        var difference = await DifferenceAsync(watcher.Prefix, watcher.DifferenceTo, watch, s_equalWithin);
+
+        // The topology may have been outdated at the start, if the watcher's last endpoint was removed just before.
+        return !HasEndpoint(watcher) || IsEqual($"{watcher}", difference, watch);
+    }
+
+    private async Task<bool> CompareAsync(ScriptClient script, Stopwatch watch) =>
+        IsEqual($"{script}", await DifferenceAsync(Prefix, script.DifferenceTo, watch, s_scriptEqualWithin), watch);
+
+    private bool IsEqual(string watcher, string? difference, Stopwatch watch)
+    {
+        if (difference is not null)
+            _journal.Problem("watch", $"{watch.ElapsedMilliseconds} ms after the faults had healed, {watcher}: {difference}");
+        return difference is null;
+    }
+
+    /// <summary>Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.</summary>
+    private async Task<string?> DifferenceAsync(
+        string prefix, Func<IReadOnlyList<ScanRecord>, string?> differenceTo, Stopwatch watch, TimeSpan limit)
     {
         string? difference = null;
         try
@@ -112,17 +143,14 @@ internal sealed class WatchLoad : IAsyncDisposable
             // The last failure of a scan is reported below.
         }
 
-        // The topology may have been outdated at the start, if the watcher's last endpoint was removed just before.
-        if (difference is not null && !HasEndpoint(watcher)) return true;
-        if (difference is not null) _journal.Problem("watch", $"{watch.ElapsedMilliseconds} ms after the faults had healed, {watcher}: {difference}");
-        return difference is null;
+        return difference;
 
         async Task<bool> IsDecidedAsync()
         {
-            var isLate = watch.Elapsed > s_equalWithin;
+            var isLate = watch.Elapsed > limit;
             try
             {
-                difference = watcher.DifferenceTo(await ScanAsync(watcher.Prefix));
+                difference = differenceTo(await ScanAsync(prefix));
                 return difference is null || isLate;
             }
             catch (KvException failure)
@@ -144,7 +172,7 @@ internal sealed class WatchLoad : IAsyncDisposable
     private async Task WriteAsync()
     {
         var (pair, kind) = (_random.Next(Pairs), _random.Next(4));
-        var value = Encoding.UTF8.GetBytes(_journal.NowNs.ToString(CultureInfo.InvariantCulture));
+        var value = Encoding.UTF8.GetBytes($"{_journal.NowNs}{(kind == 1 ? Expires : "")}");
         var ttlMs = kind == 1 ? (ulong)_random.Next(100, 5_000) : 0;
         var batch = "ab".Select(half => Encoding.UTF8.GetBytes($"{Prefix}{{{pair}}}{half}"))
             .Select(key => kind == 0 ? new WriteOperation(WriteKind.Delete, key) : new WriteOperation(WriteKind.Put, key, value, ttlMs)).ToArray();

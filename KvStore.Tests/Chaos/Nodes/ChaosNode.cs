@@ -51,6 +51,8 @@ internal sealed partial class ChaosNode : IDisposable
 
     public string Endpoint => $"{Wire.AddressOf(Number)}:{Port}";
 
+    public string ApiEndpoint => $"{Wire.AddressOf(Number)}:{Port + 2}";
+
     public string EtcdUrl => $"http://{EtcdEndpoint}";
 
     public string LocalSocket => Path.Combine(Disk.DataDirectory, "kvd.sock");
@@ -197,6 +199,7 @@ internal sealed partial class ChaosNode : IDisposable
         [
             $"--net={Wire.NamespacePathOf(Number)}", KvdBinary.Path, "run", "--name", Name, "--data-dir", Disk.DataDirectory,
             "--listen", Endpoint, "--http", $"{Wire.AddressOf(Number)}:{Port + 1}", "--etcd", EtcdEndpoint,
+            "--api", ApiEndpoint,
         ];
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
         foreach (var (name, value) in ChaosCluster.NodeEnvironment.Concat(Clock.Environment)) start.Environment[name] = value;

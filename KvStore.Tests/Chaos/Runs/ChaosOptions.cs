@@ -8,7 +8,7 @@ internal sealed record ChaosOptions
 {
     public const string Usage =
         "usage: chaos [--minutes N | --seconds N] [--seed S] [--nodes 3..5] [--faults KIND[:AMOUNT],... "
-        + "[--in-order]] [--sequence NAME [--rounds N]] [--partitions P] [--keep]";
+        + "[--in-order]] [--sequence NAME [--rounds N]] [--partitions P] [--scripts] [--keep]";
 
     private const int FewPartitions = 16;
 
@@ -36,6 +36,9 @@ internal sealed record ChaosOptions
     /// <summary>Logs and history are kept even if nothing was wrong.</summary>
     public bool Keep { get; init; }
 
+    /// <summary>Whether Python and Node clients watch and lock, too.</summary>
+    public bool HasScripts { get; init; }
+
     /// <returns>What is wrong with the arguments; null if nothing.</returns>
     public static string? TryParse(ReadOnlySpan<string> arguments, out ChaosOptions options)
     {
@@ -46,6 +49,12 @@ internal sealed record ChaosOptions
             if (name == "--keep")
             {
                 options = options with { Keep = true };
+                continue;
+            }
+
+            if (name == "--scripts")
+            {
+                options = options with { HasScripts = true };
                 continue;
             }
 
@@ -63,6 +72,7 @@ internal sealed record ChaosOptions
 
         if (options.Sequence is { } sequence)
         {
+            if (options.HasScripts) return "a sequence has no --scripts";
             if (options.Nodes != 0) return "a sequence always begins with three nodes";
             if (!sequence.IsOfSplits && (arguments.Contains("--seconds") || arguments.Contains("--minutes")))
                 return $"{sequence.Name} goes on until all of its faults have come; --rounds changes how many there are";
@@ -87,7 +97,8 @@ internal sealed record ChaosOptions
         var nodes = Nodes == 0 ? "" : $" --nodes {Nodes}";
         var faults = Faults == ChaosCard.All ? "" : $" --faults {string.Join(',', Faults)}";
         return string.Create(CultureInfo.InvariantCulture,
-            $"./build.sh chaos --seconds {Seconds} --seed {Seed}{nodes}{faults}{(InOrder ? " --in-order" : "")}");
+            $"./build.sh chaos --seconds {Seconds} --seed {Seed}{nodes}{faults}{(InOrder ? " --in-order" : "")}")
+            + (HasScripts ? " --scripts" : "");
     }
 
     private static string? Set(string name, string value, ref ChaosOptions options)

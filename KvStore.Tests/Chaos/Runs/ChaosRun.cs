@@ -80,13 +80,15 @@ internal sealed class ChaosRun : IAsyncDisposable
             await _load.ConnectAsync(_cluster.Endpoints, coordinatorOnly: true),
         ];
         await using var coordination = new CoordinationLoad(coordinating, _cluster.Partitions, _journal, _random.Fork());
+        if (_options.HasScripts) coordination.AddScripts(_directory, _journal);
+        await coordination.UseAsync(_cluster.Nodes);
         await using var etcd = new EtcdLoad(_cluster, await _load.ConnectAsync(_cluster.Endpoints), _journal, _random.Fork());
         var membership = new Membership(_cluster, operatorClient, _journal, joined: node => _load.UseAsync(node).GetAwaiter().GetResult());
         var nemesis =
             new ChaosNemesis(_cluster, new ChaosPlan(_options, _cluster.Nodes.Count, _random.Fork()), operatorClient, membership, availability, _journal);
         var untilNs = _options.Sequence is null ? _options.Seconds * 1_000_000_000L : long.MaxValue;
         await Task.Factory.StartNew(
-            () => nemesis.Run(untilNs, healed: () => coordination.Watches.CompareAsync().GetAwaiter().GetResult(), stop),
+            () => nemesis.Run(untilNs, healed: () => OnHealedAsync(coordination).GetAwaiter().GetResult(), stop),
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         await Task.WhenAll(_load.StopAsync(), coordination.StopAsync(), etcd.StopAsync());
         var seconds = _journal.NowNs / 1e9;
@@ -100,6 +102,13 @@ internal sealed class ChaosRun : IAsyncDisposable
         var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().GcHorizonIntervalMs);
         var faults = FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs));
         return Judge(history, nemesis, faults, seconds, $"{coordination.Summary}\n{etcd.Summary}");
+    }
+
+    private async Task<bool> OnHealedAsync(CoordinationLoad coordination)
+    {
+        var areEqual = await coordination.Watches.CompareAsync();
+        await coordination.UseAsync(_cluster.Nodes);
+        return areEqual;
     }
 
     private async Task<IReadOnlyList<ReplicaContent>> ContentsAsync(KvClient client)
