@@ -313,7 +313,11 @@ public sealed class Shard : IWorkItem
     /// <summary>Writes wait here, so that they reach their partitions at the speed of flush and compaction.</summary>
     private void Admit(PendingWrite write)
     {
-        if (write.IsRenewal)
+        if (write.IsRenewal && _replicas.GetValueOrDefault(write.Partition)?.Leases.TakeEarlyRenewal(write) == true)
+        {
+            Take(write);
+        }
+        else if (write.IsRenewal)
         {
             _renewals.Add(write, NowMs);
             _timer.Add(_renewals.DueMs);

@@ -49,12 +49,46 @@ internal sealed class LeaseTests
         }
 
         scene.RunFor(11_000);
-        var before = Syncs();
+        var before = Syncs(scene);
         scene.RunFor(seconds * 1_000);
         held.Count(lease => lease.IsKept).ShouldBe(leases);
-        ((Syncs() - before) / seconds / 3).ShouldBeInRange(4, 20, "syncs of a node in a second, for 250 renewals");
+        ((Syncs(scene) - before) / seconds / 3).ShouldBeInRange(4, 20, "syncs of a node in a second, for 250 renewals");
+    }
 
-        long Syncs() => scene.Cluster.Hosts.Sum(host => host.Disk.Count(DiskCall.DataSync));
+    [TestCase(2_000, 0, true)]
+    [TestCase(2_000, 400, false)]
+    [TestCase(2_592_000_000, 0, true)]
+    [TestCase(2_592_000_000, 1_000, false)]
+    public void Only_a_renewal_right_after_the_grant_is_not_held(long ttlMs, int pauseMs, bool isQuick)
+    {
+        using var scene = new CoordinationScene();
+        var tookMs = 0L;
+        for (var id = 1UL; id <= 5; id++)
+        {
+            scene.Cluster.BodyOf(Send(scene, WriteOperation.Grant(s_name, id, TimeSpan.FromMilliseconds(ttlMs))));
+            scene.RunFor(pauseMs);
+            var sentMs = scene.NowMs;
+            scene.Cluster.BodyOf(Send(scene, WriteOperation.Renew(s_name, id)));
+            tookMs += scene.NowMs - sentMs;
+        }
+
+        (tookMs < 100).ShouldBe(isQuick, $"five renewals took {tookMs} ms of simulated time");
+    }
+
+    [TestCase(2_000)]
+    [TestCase(2_592_000_000)]
+    public void A_client_that_renews_very_often_gets_only_one_sync_of_its_own(long ttlMs)
+    {
+        using var scene = new CoordinationScene();
+        scene.Cluster.BodyOf(Send(scene, WriteOperation.Grant(s_name, 1, TimeSpan.FromMilliseconds(ttlMs))));
+        var before = Syncs(scene);
+        for (var i = 0; i < 200; i++)
+        {
+            Send(scene, WriteOperation.Renew(s_name, 1));
+            scene.RunFor(10);
+        }
+
+        ((Syncs(scene) - before) / 3).ShouldBeInRange(8, 14, "syncs of a node in two seconds, for 200 renewals");
     }
 
     [Test]
@@ -210,4 +244,7 @@ internal sealed class LeaseTests
 
     private static SimReply Send(CoordinationScene scene, params WriteOperation[] operations) =>
         scene.Cluster.Send(scene.Primary, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations));
+
+    private static long Syncs(CoordinationScene scene) =>
+        scene.Cluster.Hosts.Sum(host => host.Disk.Count(DiskCall.DataSync));
 }

@@ -70,9 +70,25 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         return null;
     }
 
+    /// <summary>
+    /// Returns true for a lease's first renewal, if it comes right after the grant. Its client is still acquiring the
+    /// lease, and waits for the answer. It returns true only once for a lease, however often the client renews.
+    /// </summary>
+    public bool TakeEarlyRenewal(PendingWrite renewal)
+    {
+        foreach (var operation in EntryOperations.Of(renewal.Payload))
+        {
+            if (!_timers.TryGetValue(operation.Lease, out var timer) || shard.NowNs >= timer.EarlyUntilNs) continue;
+            timer.EarlyUntilNs = long.MinValue;
+            return true;
+        }
+
+        return false;
+    }
+
     public void OnApplied(LeaseChange change)
     {
-        if (change.Lease is { } lease) Start(lease);
+        if (change.Lease is { } lease) Start(lease, change.IsGrant);
         else
         {
             Stop(change.Id);
@@ -108,12 +124,15 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     private LeaseQuota QuotaOf(ReadOnlySpan<byte> name) => name.SequenceEqual(EtcdKeys.Prefix) ? _etcdQuota : _quota;
 
     /// <summary>It reads the clock again, because the shard's cached time may be older than the entry.</summary>
-    private void Start(Lease lease)
+    private void Start(Lease lease, bool isGrant = false)
     {
         Stop(lease.Id);
         QuotaOf(lease.Name).Add(lease.Owner, 1);
         var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
         _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
+
+        // A routine renewal comes after a fifth of the time to live.
+        if (isGrant) timer.EarlyUntilNs = shard.Context.NowNs + Math.Min(lease.TtlMs * 1_000_000 / 10, SecondNs);
     }
 
     private void Stop(ulong id)
@@ -187,6 +206,9 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         public Lease Lease => lease;
 
         public required long DueNs { get; init; }
+
+        /// <summary>Until when a renewal counts as a part of the grant.</summary>
+        public long EarlyUntilNs { get; set; } = long.MinValue;
 
         /// <summary>When a revocation that has had no effect is repeated.</summary>
         public long RetryAtNs { get; set; }

@@ -34,7 +34,7 @@ internal readonly record struct ListedKey(byte[] Key, Attacher By = Attacher.Unk
 
 /// <summary>An entry has granted, renewed or revoked a lease.</summary>
 /// <param name="Lease">Null if it is gone.</param>
-internal sealed record LeaseChange(ulong Id, Lease? Lease);
+internal sealed record LeaseChange(ulong Id, Lease? Lease, bool IsGrant);
 
 /// <summary>
 /// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u56), the owner with its length (u8),
