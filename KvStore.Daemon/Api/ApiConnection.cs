@@ -42,6 +42,9 @@ internal sealed class ApiConnection : ClientConnection, ICaller
     /// <summary>Whether the node has refused the current request for overload, and so has counted it.</summary>
     public bool WasRefusedByNode { get; set; }
 
+    /// <summary>The id of the waiter for a lock, for requests that name none. Null since it last got a lock.</summary>
+    public ulong? Waiter { get; set; }
+
     public override int Pending => _phase == Phase.Idle ? 0 : 1;
 
     /// <summary>Each route limits its body, and <see cref="Tick"/> closes a connection whose client does not read.</summary>

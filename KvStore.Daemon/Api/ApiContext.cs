@@ -30,6 +30,8 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
     /// <summary>The thread for work that would delay an event loop. Hosts are queued fairly.</summary>
     public WorkerPool Worker { get; } = new(scheduler, "http", threads: 1);
 
+    public ContendedLocks ContendedLocks { get; } = new();
+
     public AbandonedLocks AbandonedLocks { get; } = new();
 
     public MisplacedLeases MisplacedLeases { get; } = new();

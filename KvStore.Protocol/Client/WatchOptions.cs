@@ -20,6 +20,9 @@ public sealed record WatchOptions
     /// <summary>See <see cref="Messages.ChangesRequest.IsQueued"/>. Such a watch also has an update for each reply without changes.</summary>
     internal bool IsQueued { get; init; }
 
+    /// <summary>A random id. Queued watches with the same one share a place in the queue. Null = a new place.</summary>
+    internal ulong? Waiter { get; init; }
+
     /// <summary>Whether the watch keeps no copy. Its updates are empty, and say only that records may have changed. An expiry causes none.</summary>
     internal bool IsSignal { get; init; }
 }

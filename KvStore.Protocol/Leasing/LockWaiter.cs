@@ -9,7 +9,8 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
 {
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_abandonTimeout = TimeSpan.FromSeconds(1);
-    private static readonly WatchOptions s_queued = new() { IsKey = true, IsQueued = true };
+
+    private readonly WatchOptions _queued = new() { IsKey = true, IsQueued = true, Waiter = RandomId.Next() };
 
     /// <summary>
     /// The leases of attempts with an unknown outcome. One of them may block the key. Each attempt has a new lease, because a delayed revocation would
@@ -56,7 +57,7 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
     {
         try
         {
-            await foreach (var update in client.WatchAsync(key, s_queued, waiting).ConfigureAwait(false))
+            await foreach (var update in client.WatchAsync(key, _queued, waiting).ConfigureAwait(false))
             {
                 if (!update.Records.TryGetValue(key, out var holder))
                 {

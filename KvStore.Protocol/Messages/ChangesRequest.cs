@@ -35,6 +35,9 @@ public readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulo
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ChangesRequest
 {
+    /// <summary>The bits of <see cref="Watcher"/> that are the <see cref="Place"/>.</summary>
+    internal const ulong PlaceMask = (1UL << 48) - 1;
+
     /// <summary>The node that must answer. 0 = the one that receives it.</summary>
     public ushort Node { get; init; }
 
@@ -45,7 +48,7 @@ public sealed record ChangesRequest
 
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether the watcher waits for a lock. A delete then wakes only the oldest such poll at once, and the others when the key rests.</summary>
+    /// <summary>Whether the watcher waits for a lock. A delete then wakes only the earliest waiter at once, and the others when the key rests.</summary>
     public bool IsQueued { get; init; }
 
     /// <summary>Whether every listing is empty. The watcher then learns only of changes, and reads the records itself.</summary>
@@ -56,6 +59,12 @@ public sealed record ChangesRequest
 
     /// <summary>A random id of the watch. A node holds only the latest poll of a watcher, and answers the one before.</summary>
     public required ulong Watcher { get; init; }
+
+    /// <summary>
+    /// Names the place of a queued watch. Two watches of one waiter differ in the other bits. With the same id, their
+    /// polls would replace each other without end.
+    /// </summary>
+    internal ulong Place => Watcher & PlaceMask;
 
     /// <summary>How long the node holds the poll if there is no news.</summary>
     public uint WaitMs { get; init; }

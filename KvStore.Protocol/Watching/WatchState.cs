@@ -52,7 +52,7 @@ internal sealed class WatchState
             IsQueued = options.IsQueued,
             SkipsListings = options.IsSignal,
             PartitionCount = (ushort)primaries.Count,
-            Watcher = watcher,
+            Watcher = (watcher & ~ChangesRequest.PlaceMask) | ((options.Waiter ?? watcher) & ChangesRequest.PlaceMask),
             Positions = [],
         };
         if (_emptyPoll.Check() is { } fault) throw new KvException(fault.Code, fault.Message);

@@ -141,6 +141,46 @@ internal sealed class ApiListenerTests
     }
 
     [Test]
+    public async Task A_wait_for_a_contended_lock_makes_no_attempt_while_it_is_held()
+    {
+        const string wait = "POST /v1/locks/k?wait=1ms";
+        (await PlayLockAsync(_api.SendAsync(wait), 412)).Attempts.ShouldBe(1);
+        for (var i = 0; i < 5; i++) (await PlayLockAsync(_api.SendAsync(wait), 412)).Attempts.ShouldBe(0);
+        (await PlayLockAsync(_api.SendAsync("POST /v1/locks/k"), 412)).Attempts.ShouldBe(1);
+        (await _api.SendAsync("POST /v1/locks/k?wait=5m&ttl=1ms")).Expect(400);
+        (await PlayLockAsync(_api.SendAsync(wait), 200)).Attempts.ShouldBe(1);
+    }
+
+    [Test]
+    public async Task A_place_belongs_to_a_token_and_a_waiter_or_else_to_the_connection_until_it_gets_the_lock()
+    {
+        const string named = "Kvd-Waiter: 18446744073709551615";
+        var ofConnection = (await PollAsync()).Place;
+        (await PollAsync()).Place.ShouldBe(ofConnection);
+        var ofWaiter = (await PollAsync(named)).Place;
+        ofWaiter.ShouldNotBe(ofConnection);
+        (await PollAsync("Kvd-Waiter: 0")).Place.ShouldNotBe(ofWaiter);
+        await PlayLockAsync(_api.SendAsync("POST /v1/locks/k"), 200);
+        (await PollAsync()).Place.ShouldNotBe(ofConnection);
+        ChangesRequest[] polls =
+            [await PollAsync(named), await PollAsync(named, "Connection: close"), await PollAsync(named)];
+        polls.ShouldAllBe(poll => poll.Place == ofWaiter);
+        polls.ShouldContain(poll => poll.Watcher != polls[0].Watcher);
+        (await _api.SendAsync("POST /v1/locks/k", null, "Kvd-Waiter: -1", "Connection: close")).Expect(400);
+
+        _host.Secure(new AccessToken("other", AccessRole.Write) { Hash = AccessToken.HashOf(s_secret) });
+        (await PollAsync(named, "Connection: close")).Place.ShouldNotBe(ofWaiter);
+
+        // The node refuses the attempt of a reader, who therefore must not queue first.
+        _host.Secure(new AccessToken("reader", AccessRole.Read) { Hash = AccessToken.HashOf(s_secret) });
+        await PlayLockAsync(_api.SendAsync("POST /v1/locks/k"), 412);
+        (await PlayLockAsync(_api.SendAsync("POST /v1/locks/k?wait=1ms"), 412)).Attempts.ShouldBe(1);
+
+        async Task<ChangesRequest> PollAsync(params string[] headers) =>
+            (await PlayLockAsync(_api.SendAsync("POST /v1/locks/k?wait=5m&timeout=1m", null, headers), 400)).Poll!;
+    }
+
+    [Test]
     public async Task A_lock_with_an_unknown_outcome_is_revoked_until_the_log_has_decided()
     {
         var acquiring = _api.SendAsync("POST /v1/locks/k?ttl=5m");
@@ -288,6 +328,48 @@ internal sealed class ApiListenerTests
 
     private async Task AnswerGetAsync(bool sizesOnly, ReadResult result) =>
         (await NextGetAsync(sizesOnly)).Reply(FrameType.GetReply, output => GetReply.Encode(output, [result]));
+
+    /// <summary>Plays the node for an acquisition. For 200 the lock is free, and for 400 polls are refused.</summary>
+    private async Task<(int Attempts, ChangesRequest? Poll)> PlayLockAsync(Task<ApiReply> acquiring, int status)
+    {
+        var (attempts, poll) = (0, default(ChangesRequest));
+        var record = status == 200 ? new ReadResult { Found = false, Achieved = ReadConsistency.Quorum }
+            : Record(1) with { Lease = 1 };
+        var granted = new WriteResult
+        {
+            Outcome = Outcome.Applied,
+            Revision = Samples.Revision,
+            Requested = WriteMode.Strong,
+            Achieved = WriteMode.Strong,
+        };
+        while (!acquiring.IsCompleted)
+        {
+            await Eventually.HoldsAsync(() => acquiring.IsCompleted || !_host.Requests.IsEmpty);
+            while (_host.Requests.TryDequeue(out var request)) Answer(request.Type, request.Body, request.Context);
+        }
+
+        (await acquiring).Expect(status);
+        return (attempts, poll);
+
+        void Answer(FrameType type, byte[] body, RequestContext context)
+        {
+            switch (type)
+            {
+                case FrameType.Changes:
+                    poll = ChangesRequest.Decode(body);
+                    if (status == 400) context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "no", isWrite: false));
+                    break;
+                case FrameType.Get:
+                    context.Reply(FrameType.GetReply, output => GetReply.Encode(output, [record]));
+                    break;
+                default:
+                    attempts++;
+                    if (record.Found) context.Reply(ErrorReply.Refusal(KvError.ConditionFailed, "held", isWrite: true));
+                    else context.Reply(FrameType.WriteReply, output => WriteReply.Encode(output, granted, 2));
+                    break;
+            }
+        }
+    }
 
     private T Own<T>(T disposable)
         where T : IDisposable

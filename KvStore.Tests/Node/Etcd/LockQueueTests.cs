@@ -9,8 +9,11 @@ namespace KvStore.Tests.Node.Etcd;
 /// <summary>Which of the waiters for a lock a feed wakes, and when.</summary>
 public sealed class LockQueueTests
 {
+    private const ulong WaiterHost = 7;
+
     private static readonly byte[] s_key = "lock"u8.ToArray();
 
+    private FeedTable _table = null!;
     private Feed _feed = null!;
     private FeedLog _log = null!;
     private long _nowNs;
@@ -18,7 +21,8 @@ public sealed class LockQueueTests
     [SetUp]
     public void OpenFeed()
     {
-        _feed = new Feed(new FeedTable(BareNode.With(), firstId: 1), s_key, isKey: true, host: 0);
+        _table = new FeedTable(BareNode.With(), firstId: 1);
+        _feed = new Feed(_table, s_key, isKey: true, host: 0);
         _log = _feed.Attach(null!, new PartitionId(0), default)!;
     }
 
@@ -67,6 +71,98 @@ public sealed class LockQueueTests
         TryHold(3, new FeedPosition(0)).ShouldBeFalse();
     }
 
+    [Test]
+    public void A_waiter_keeps_its_place_between_polls()
+    {
+        Hold(1, 2, 3);
+        Pass(seconds: 9);
+        EndPolls();
+        Pass(seconds: 3);
+        Hold(4, 3, 2, 1);
+        foreach (var next in (ulong[])[1, 2, 3, 4]) Release().ShouldBe([next]);
+    }
+
+    [Test]
+    public void Two_watches_of_a_waiter_share_its_place_and_do_not_replace_each_other()
+    {
+        const ulong again = 1 | (1UL << 48);
+        Hold(1, 2, again);
+        Release().Concat(Release()).ShouldBe([1UL, again], ignoreOrder: true);
+    }
+
+    [Test]
+    public void A_holder_that_keeps_its_id_goes_to_the_back()
+    {
+        Hold(1, 2);
+        Release().ShouldBe([1UL]);
+        TryHold(1, new FeedPosition(0)).ShouldBeFalse();
+        Hold(1);
+        Release().ShouldBe([2UL]);
+    }
+
+    [Test]
+    public void A_woken_waiter_that_loses_a_race_stays_first()
+    {
+        Hold(1, 2);
+        Release().ShouldBe([1UL]);
+        Hold(1);
+        EndPolls();
+        TryHold(1, new FeedPosition(0)).ShouldBeFalse();
+        Hold(2, 1);
+        Release().ShouldBe([1UL]);
+    }
+
+    [Test]
+    public void An_absent_waiter_delays_no_other_and_is_first_when_it_returns()
+    {
+        Hold(1, 2, 3);
+        EndPolls();
+        Hold(2, 3);
+        Release().ShouldBe([2UL]);
+        Hold(1);
+        Release().ShouldBe([1UL]);
+    }
+
+    [Test]
+    public void A_place_takes_memory_of_its_host_until_the_waiter_or_the_primary_has_left()
+    {
+        Hold(1, 2);
+        var both = _table.Memory.TakenBy(WaiterHost);
+        both.ShouldBePositive();
+        EndPolls();
+        Hold(2);
+        Pass(seconds: 6);
+        _table.Memory.TakenBy(WaiterHost).ShouldBe(both / 2);
+        Woken(woken => _feed.Detach(_log, woken)).ShouldBe([2UL]);
+        TryHold(2).ShouldBeFalse();
+        _table.Memory.Taken.ShouldBe(0);
+    }
+
+    [Test]
+    public void A_waiter_without_memory_for_a_place_is_still_woken()
+    {
+        _table.Memory.TryTake(WaiterHost, _table.Memory.CapacityOf(WaiterHost)).ShouldBeTrue();
+        Hold(1, 2);
+        EndPolls();
+        Hold(2, 1);
+        Release().ShouldBe([2UL]);
+    }
+
+    private void Hold(params ulong[] watchers)
+    {
+        foreach (var watcher in watchers) TryHold(watcher, _log.Published).ShouldBeTrue();
+    }
+
+    private void EndPolls() => _feed.TakeAll([]);
+
+    /// <summary>Returns whom a release wakes. Then the lock is taken again.</summary>
+    private ulong[] Release() => [.. Change(ChangeKind.LeaseEnded), .. Change(ChangeKind.Put)];
+
+    private void Pass(int seconds)
+    {
+        for (var i = 0; i < seconds; i++) _feed.Check(_nowNs += 1_000_000_000, []);
+    }
+
     private bool TryHold(ulong watcher, ulong index = 0) => TryHold(watcher, new FeedPosition(0, _log.Id, index));
 
     private bool TryHold(ulong watcher, FeedPosition position) => _feed.TryHold(
@@ -90,6 +186,10 @@ public sealed class LockQueueTests
 
     private sealed record HeldPoll(ChangesRequest Request, long StartedNs) : IHeldPoll
     {
+        public long StartedNs { get; set; } = StartedNs;
+
+        public ulong Host => WaiterHost;
+
         public long DueNs => long.MaxValue;
 
         public bool IsOpen => true;

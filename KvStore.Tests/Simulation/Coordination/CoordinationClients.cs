@@ -125,24 +125,33 @@ internal sealed class CoordinationClients(SimCluster cluster, CoordinationHistor
         };
     }
 
-    private void Contend(SimWriter writer) => After(6_000, () => TryLock(writer));
+    private void Contend(SimWriter writer) => After(6_000, () => TryLock(writer, random.NextUInt64()));
 
-    private void TryLock(SimWriter writer) => SimLease.Grant(writer, LockKey, random.Next(2_000, 6_000), isLock: true, held =>
-    {
-        if (held is not null) Hold(writer, held);
-        else if (!_isStopped) WaitForLock(writer);
-    });
+    private void TryLock(SimWriter writer, ulong id) =>
+        SimLease.Grant(writer, LockKey, random.Next(2_000, 6_000), isLock: true, held =>
+        {
+            if (held is not null) Hold(writer, held);
+            else if (!_isStopped) WaitForLock(writer, id);
+        });
 
-    private void WaitForLock(SimWriter writer)
+    /// <summary>As over HTTP, a long wait consists of several watches, which share a place in the queue.</summary>
+    private void WaitForLock(SimWriter writer, ulong id)
     {
-        var waiter = new SimWatcher(writer.Link, history, LockKey, new WatchOptions { IsKey = true, IsQueued = true });
+        var options = new WatchOptions { IsKey = true, IsQueued = true, Waiter = id };
+        var waiter = new SimWatcher(writer.Link, history, LockKey, options) { IsForwarded = random.Chance(1, 4) };
         waiter.Updated = update =>
         {
             if (update.Records.Count > 0) return;
             waiter.Close();
-            After(20, () => TryLock(writer));
+            After(20, () => TryLock(writer, id));
         };
         waiter.Start();
+        After(10_000, () =>
+        {
+            if (waiter.Seen.EndedMs != long.MaxValue) return;
+            waiter.Close();
+            WaitForLock(writer, id);
+        });
     }
 
     /// <summary>A holder that was paused makes its checked write long after it has stopped renewing.</summary>

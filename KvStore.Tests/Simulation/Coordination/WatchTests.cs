@@ -174,6 +174,36 @@ internal sealed class WatchTests
     }
 
     [Test]
+    public void Waiters_are_woken_in_order_of_arrival_although_their_polls_and_watches_end()
+    {
+        using var scene = new CoordinationScene();
+        var held = scene.Grant("lock", 15_000, isLock: true);
+        var waiters = Enumerable.Range(0, 4).Select(Wait).ToList();
+        waiters[0].Close();
+        waiters[0] = Wait(0);
+        foreach (var next in waiters.ToArray())
+        {
+            scene.RunFor(7_000);
+            held.Release();
+            scene.Await(() => waiters.Exists(waiter => waiter.Last!.Records.Count == 0), 50);
+            next.Last!.Records.ShouldBeEmpty();
+            next.Close();
+            waiters.Remove(next);
+            held = scene.Grant("lock", 15_000, isLock: true);
+        }
+
+        SimWatcher Wait(int id)
+        {
+            var options = new WatchOptions { IsKey = true, IsQueued = true, Waiter = (ulong)id };
+            var waiter = scene.NewWatcher(Tag + "lock", options);
+            waiter.ForwardedBy = id % 2 == 0 ? scene.Followers[0] : 0;
+            waiter.Start();
+            scene.RunFor(50);
+            return waiter;
+        }
+    }
+
+    [Test]
     public void A_listing_in_pages_shows_one_state_while_writes_continue()
     {
         using var scene = new CoordinationScene(SimCluster.SmallOptions with { PollReplyBytes = 400 });

@@ -4,13 +4,14 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class CoordinationBugs
 {
     private const string Timers = "KvStore.Core/Node/Leases/Replicas/LeaseTimers.cs";
+    private const string Queue = "KvStore.Core/Node/Watches/Replicas/LockQueue.cs";
     private const string FeedLog = "KvStore.Core/Node/Watches/Replicas/FeedLog.cs";
     private const string PollReader = "KvStore.Core/Node/Watches/Requests/PollReader.cs";
     private const string PartitionCopy = "KvStore.Protocol/Watching/PartitionCopy.cs";
     private const string Machine = "KvStore.Core/Node/StateMachine/";
     private const string RevokeWhenDue = "if (nowNs >= _nextDueNs && nowNs - sinceNs >= GraceNs) RevokeExpired(nowNs);";
 
-    public static IReadOnlyList<PlantedBug> All => [.. Leases, .. Watches, .. Batches];
+    public static IReadOnlyList<PlantedBug> All => [.. Leases, .. Locks, .. Watches, .. Batches];
 
     private static PlantedBug[] Leases =>
     [
@@ -52,6 +53,11 @@ internal static class CoordinationBugs
         {
             Story = "Renewals_share_their_syncs",
         },
+        new("every-early-renewal-passes", "frequent renewals share their syncs, too",
+            new PlantedEdit(Timers, "change.IsGrant", "true"))
+        {
+            Story = "A_client_that_renews_very_often_gets_only_one_sync_of_its_own",
+        },
         new("revoke-deletes-detached", "a revocation deletes only the keys that are still attached",
             new PlantedEdit("KvStore.Core/Node/Leases/StateMachine/PlannedLease.cs", "listed.Where(IsAttached)", "listed")),
         new("revoke-ignores-its-batch", "a revocation leaves a key that its own batch has detached",
@@ -59,6 +65,32 @@ internal static class CoordinationBugs
                 Machine + "PlannedRecords.cs",
                 "if (_written.TryGetValue(key, out var record)) return record?.Value?.Length > maxValueBytes ? record with { Value = null } : record;",
                 "if (maxValueBytes > 0 && _written.TryGetValue(key, out var record)) return record;")),
+    ];
+
+    private static PlantedBug[] Locks =>
+    [
+        new("each-poll-queues-again", "a waiter keeps its place",
+            new PlantedEdit(Queue, "poll.StartedNs = place.SinceNs;", ""))
+        {
+            Story = "Waiters_are_woken_in_order_of_arrival_although_their_polls_and_watches_end",
+        },
+        new("holder-keeps-its-place", "a holder goes to the back of the queue",
+            new PlantedEdit(Queue, "place.WasWoken && poll.Request.Positions[0].Feed == 0", "false"))
+        {
+            Story = "A_holder_that_keeps_its_id_goes_to_the_back",
+        },
+        new("queue-awaits-absent-waiter", "a release wakes the earliest waiter whose poll is held",
+            new PlantedEdit(Queue, "return first;",
+                "return _places.Values.Any(one => !one.WasWoken && one.SinceNs < first?.StartedNs) ? null : first;"))
+        {
+            Story = "An_absent_waiter_delays_no_other_and_is_first_when_it_returns",
+        },
+        new("release-wakes-only-one", "a free lock is tried although the woken waiter has died",
+            new PlantedEdit(
+                "KvStore.Core/Node/Watches/Replicas/Feed.cs", "wakesQueue && poll.Request.IsQueued", "false"))
+        {
+            Story = "The_others_are_woken_if_the_first_does_not_take_the_lock",
+        },
     ];
 
     private static PlantedBug[] Watches =>

@@ -12,8 +12,11 @@ internal interface IHeldPoll
     /// <summary>When it is answered without news (ns since boot).</summary>
     long DueNs { get; }
 
-    /// <summary>When it arrived (ns since boot).</summary>
-    long StartedNs { get; }
+    /// <summary>When it arrived (ns since boot). A <see cref="LockQueue"/> dates it back.</summary>
+    long StartedNs { get; set; }
+
+    /// <summary>The client host that is charged for its memory.</summary>
+    ulong Host { get; }
 
     /// <summary>Whether its client is still connected.</summary>
     bool IsOpen { get; }
@@ -24,7 +27,7 @@ internal interface IHeldPoll
 
 /// <summary>
 /// The recent changes of one watched prefix or key on this node, and the polls that wait for more. All its watchers share it, and it keeps nothing for a
-/// watcher between two polls. So a slow watcher costs only itself. Any thread.
+/// watcher between two polls but its place in a queue. So a slow watcher costs only itself. Any thread.
 /// </summary>
 /// <remarks>
 /// Only one of the waiters for a lock can get it, so their polls are queued: a deletion wakes the first. The others sleep while the lock changes hands,
@@ -41,6 +44,7 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
     private readonly Lock _gate = new();
     private readonly Dictionary<ushort, FeedLog> _logs = [];
     private readonly Dictionary<ulong, IHeldPoll> _held = [];
+    private LockQueue? _queue;
     private long _nextCheckNs;
     private long _ageAtNs;
     private bool _isClosed;
@@ -76,13 +80,14 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         var (watcher, positions) = (poll.Request.Watcher, poll.Request.Positions);
         lock (_gate)
         {
+            if (poll.Request.IsQueued && positions.Length > 0) Enqueue(poll);
             foreach (var position in positions)
             {
                 // A new waiter would find the key absent, and race the woken one. It lists the key after that one's attempt.
                 if (poll.Request.IsQueued && position.Feed == 0 && _isHandingOver) continue;
                 if (position.IsListing || !_logs.TryGetValue(position.Partition, out var log) || !log.Continues(position)) return false;
                 if (log.Published <= position.Index) continue;
-                if (!poll.Request.IsQueued || FirstQueued() is null) return false;
+                if (!poll.Request.IsQueued || _queue?.First() is null) return false;
                 if (_quietChecksLeft == 0) DeferQueuedNews();
             }
 
@@ -145,10 +150,12 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
             foreach (var poll in _held.Values)
                 if (!poll.Request.IsQueued || poll.Request.Positions[0].Feed == 0) Take(poll, woken);
             _isHandingOver = false;
-            if (FirstQueued() is not { } first) return;
+            if (_queue?.First() is not { } first) return;
             _isHandingOver = log.EndsWithDeletion;
-            if (_isHandingOver) Take(first, woken);
             DeferQueuedNews();
+            if (!_isHandingOver) return;
+            _queue.OnWoken(first);
+            Take(first, woken);
         }
     }
 
@@ -162,6 +169,7 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
             _logs.Remove(log.Partition);
             Trim(log, 0);
             table.ReturnLog(host);
+            _queue?.Clear();
             TakeAll(woken);
         }
     }
@@ -192,6 +200,7 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
     {
         lock (_gate)
         {
+            _queue?.Sweep(nowNs);
             var wakesQueue = _quietChecksLeft > 0 && --_quietChecksLeft == 0;
             if (wakesQueue) _isHandingOver = false;
             _nextCheckNs = _quietChecksLeft > 0 ? 0 : nowNs + CheckEveryNs;
@@ -224,12 +233,10 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
             foreach (var log in _logs.Values) Trim(log, bytes);
     }
 
-    private IHeldPoll? FirstQueued()
+    /// <summary>Only a primary has a log. Any other node just names the primary, and keeps no places.</summary>
+    private void Enqueue(IHeldPoll poll)
     {
-        IHeldPoll? first = null;
-        foreach (var poll in _held.Values)
-            if (poll.Request.IsQueued && poll.IsOpen && (first is null || poll.StartedNs < first.StartedNs)) first = poll;
-        return first;
+        if (_logs.Count > 0) (_queue ??= new LockQueue(_held, table.Memory)).Join(poll);
     }
 
     /// <summary>The next check may come at once, so only the second shows that a heartbeat has passed.</summary>

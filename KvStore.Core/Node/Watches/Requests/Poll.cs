@@ -41,7 +41,9 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
 
     public long DueNs { get; set; }
 
-    public long StartedNs { get; }
+    public long StartedNs { get; set; }
+
+    public ulong Host => _context.Client.Host;
 
     public bool IsOpen => _context.Sink.IsOpen;
 
