@@ -183,7 +183,14 @@ bench() {
   need_sdk
   case $what in
     micro | engine) ;;
-    peers | workloads | coordination)
+    coordination)
+      need_peers
+      need python3 python3
+      need node nodejs
+      if [[ $(id -u) == 0 ]]; then need_emulation_tools; fi
+      build_if_older
+      ;;
+    peers | workloads)
       need_peers
       build_if_older
       ;;

@@ -37,6 +37,9 @@ internal sealed class CommonOptions
         return option;
     }
 
+    public static Option<bool> Keep() =>
+        new("--keep") { Description = "keep the rows of the --json file that this run does not measure" };
+
     public void AddTo(Command command, IReadOnlyList<string> defaultStores)
     {
         Stores.DefaultValueFactory = _ => [.. defaultStores];

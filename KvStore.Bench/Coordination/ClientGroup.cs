@@ -1,40 +1,58 @@
-using KvStore.Bench.Peers.Etcd;
-using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Processes;
-
 namespace KvStore.Bench.Coordination;
 
-/// <summary>Several clients of one cluster. Numbered watchers or contenders are spread over them in turn.</summary>
-internal sealed class ClientGroup : IAsyncDisposable
+/// <summary>The numbered clients of one target. They stay connected from one scenario to the next.</summary>
+internal sealed class ClientGroup(Target target, CancellationToken cancellation) : IAsyncDisposable
 {
     /// <summary>How many clients connect, or watches begin, at a time.</summary>
     private const int AtOnce = 64;
 
-    private readonly ICoordinationClient[] _clients;
+    private ICoordinationClient?[] _clients = [];
+    private int _prefixes;
 
-    private ClientGroup(ICoordinationClient[] clients) => _clients = clients;
+    public Target Target => target;
 
-    public ICoordinationClient this[int number] => _clients[number % _clients.Length];
+    public CancellationToken Cancellation => cancellation;
 
-    public static async Task<ClientGroup> ConnectAsync(ServerCluster cluster, int count, CancellationToken cancellation)
-    {
-        var clients = new ICoordinationClient[count];
-        await ForEachAsync(count, async number => clients[number] = cluster switch
-        {
-            KvdCluster kvd => new KvdCoordinationClient(await kvd.ConnectAsync(cancellation)),
-            EtcdCluster etcd => new EtcdCoordinationClient(etcd.LeaderUrl),
-            _ => throw new ArgumentException($"{cluster.Name} has no watches and locks"),
-        }, cancellation);
-        return new ClientGroup(clients);
-    }
+    public int Count => _clients.Length;
+
+    public ICoordinationClient this[int number] => _clients[number % Count]!;
 
     /// <summary>Runs an action for each number below <paramref name="count"/>, several at a time.</summary>
     public static Task ForEachAsync(int count, Func<int, Task> action, CancellationToken cancellation) =>
         LoadGenerator.FillAsync(count, AtOnce, (_, number) => new ValueTask(action(number)), cancellation);
 
-    /// <summary>Returns when so many watches of one prefix are established.</summary>
-    public Task WatchAsync(int watchers, ReadOnlyMemory<byte> prefix, Action onEvent, CancellationToken cancellation) =>
-        ForEachAsync(watchers, number => this[number].WatchAsync(prefix, isPrefix: true, onEvent), cancellation);
+    /// <summary>Connects further clients, or closes the surplus, whose connections would cost CPU time.</summary>
+    public async Task ResizeAsync(int count)
+    {
+        foreach (ICoordinationClient surplus in _clients.Skip(count).OfType<ICoordinationClient>())
+            await surplus.DisposeAsync();
+        Array.Resize(ref _clients, count);
+        await ForEachAsync(
+            count, async at => _clients[at] ??= await target.ConnectAsync(at, cancellation), cancellation);
+    }
 
-    public async ValueTask DisposeAsync() => await ForEachAsync(_clients.Length, number => _clients[number].DisposeAsync().AsTask(), CancellationToken.None);
+    /// <summary>Replaces a client by a new one, whose first put opens its connection.</summary>
+    public async Task ReconnectAsync(int number)
+    {
+        ICoordinationClient old = this[number];
+        _clients[number] = await target.ConnectAsync(number, cancellation);
+        await old.DisposeAsync();
+        await this[number].PutAsync("up", Deliveries.PlainValue);
+    }
+
+    /// <summary>Returns a prefix that has no keys yet.</summary>
+    public string NewPrefix(bool hasTag = false)
+    {
+        string name = $"{target.Name[0]}{++_prefixes}";
+        return hasTag ? $"{{{name}}}/" : $"{name}/";
+    }
+
+    public Task FillAsync(int keys, Func<int, string> keyOf) =>
+        ForEachAsync(keys, number => this[number].PutAsync(keyOf(number), Deliveries.PlainValue), cancellation);
+
+    /// <summary>Returns when so many jobs are established.</summary>
+    public Task StartAsync(Jobs jobs, int count, Func<int, Job, Task> run) =>
+        ForEachAsync(count, number => jobs.StartAsync(job => run(number, job)), cancellation);
+
+    public async ValueTask DisposeAsync() => await ResizeAsync(0);
 }

@@ -1,42 +1,69 @@
 using System.CommandLine;
-using System.Diagnostics;
+using KvStore.Bench.Cluster;
+using KvStore.Bench.Emulation;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Coordination;
 
 /// <summary>`coordination`: watches and locks beside etcd's, and what many watchers and leases cost kvd.</summary>
-internal static class CoordinationCommand
+internal sealed class CoordinationCommand
 {
+    private static readonly string[] Compared = [FleetRun.Sites, .. FleetRun.Parts];
+
+    private readonly CommonOptions _common = new();
+    private readonly Option<string[]> _parts =
+        ClusterCommand.PartsOption([.. Compared, .. CoordinationRun.Parts], Compared);
+
+    private readonly Option<int?> _rounds = CommonOptions.Count("--rounds", "alternated rounds (3; with --quick, 1)");
+    private readonly Option<bool> _keep = CommonOptions.Keep();
+
     public static Command Create()
     {
-        var common = new CommonOptions();
-        Option<int?> rounds = CommonOptions.Count("--rounds", "alternations of the stores in 'watch' and 'locks' (default 2, with --quick 1)");
-        var parts = new Option<string[]>("--parts")
+        var own = new CoordinationCommand();
+        var command = new Command("coordination", "measure watches and locks beside etcd; the part 'sites' needs root")
         {
-            Description = "what to measure; only the first three have figures of etcd",
-            AllowMultipleArgumentsPerToken = true,
-            DefaultValueFactory = static _ => [.. CoordinationRun.Parts],
+            own._parts, own._rounds, own._keep,
         };
-        parts.AcceptOnlyFromAmong([.. CoordinationRun.Parts]);
-        var command = new Command("coordination", "measure watches and locks beside etcd, and the cost of many watchers and leases") { parts, rounds };
-        common.AddTo(command, ["kvd", "etcd"]);
-        common.Stores.AcceptOnlyFromAmong("kvd", "etcd");
-        command.SetAction(async (arguments, cancellation) =>
-        {
-            bool quick = arguments.GetValue(common.Quick);
-            var run = new CoordinationRun(common.Catalog(arguments), arguments.GetValue(common.Stores)!, arguments.GetValue(rounds) ?? (quick ? 1 : 2), quick);
-            var rows = new List<ReportRow>();
-            foreach (string part in arguments.GetValue(parts)!)
-            {
-                var clock = Stopwatch.StartNew();
-                IReadOnlyList<ReportRow> measured = await run.RunAsync(part, cancellation);
-                Console.WriteLine($"{part} ({clock.Elapsed.TotalSeconds:0} s)\n{GoalTable.Format(measured)}");
-                rows.AddRange(measured);
-                if (arguments.GetValue(common.Json) is { } path)
-                    JsonReport.Write(path, rows);
-            }
-            return 0;
-        });
+        own._common.AddTo(command, ["kvd", "etcd"]);
+        own._common.Stores.AcceptOnlyFromAmong("kvd", "etcd");
+        command.SetAction((arguments, cancellation) =>
+            own.RunAsync(arguments, Sandbox.IsInside ? Sandbox.WatchFirstProcess(cancellation) : cancellation));
         return command;
+    }
+
+    /// <summary>The sandbox repeats the command, measures only `sites`, and saves its rows first.</summary>
+    private async Task<int> RunAsync(ParseResult arguments, CancellationToken cancellation)
+    {
+        string[] parts = arguments.GetValue(_parts)!;
+        bool startsSandbox = parts.Contains(FleetRun.Sites) && !Sandbox.IsInside;
+        if (startsSandbox && await Sandbox.RunAsync(cancellation) is not 0 and int exitCode)
+            return exitCode;
+        var report = new FleetReport(new(arguments.GetValue(_common.Json), startsSandbox || arguments.GetValue(_keep)));
+        bool isQuick = arguments.GetValue(_common.Quick);
+        var fleet = new FleetRun(_common.Catalog(arguments), report, isQuick, cancellation);
+        if (Sandbox.IsInside)
+        {
+            EmulatedNetwork network = await EmulatedNetwork.CreateAsync();
+            foreach (string store in Turns(arguments))
+                await fleet.RunSitesAsync(store, network, arguments.GetValue(_common.DataParent)!);
+        }
+        else
+        {
+            foreach (string store in parts.Intersect(FleetRun.Parts).Any() ? Turns(arguments) : [])
+                await fleet.RunAsync(store, parts);
+            var run = new CoordinationRun(_common.Catalog(arguments), arguments.GetValue(_common.Stores)!, isQuick);
+            foreach (string part in parts.Intersect(CoordinationRun.Parts))
+                await run.RunAsync(part, report, cancellation);
+        }
+        if (report.Compare().ToList() is [_, ..] rows)
+            Console.WriteLine(GoalTable.Format(rows));
+        return 0;
+    }
+
+    private IEnumerable<string> Turns(ParseResult arguments)
+    {
+        IEnumerable<string> stores = arguments.GetValue(_common.Stores)!;
+        int rounds = arguments.GetValue(_rounds) ?? (arguments.GetValue(_common.Quick) ? 1 : 3);
+        return Enumerable.Range(0, rounds).SelectMany(round => round % 2 == 0 ? stores : stores.Reverse());
     }
 }

@@ -1,4 +1,13 @@
+using KvStore.Bench.Reports;
+
 namespace KvStore.Bench.Coordination;
 
-/// <summary>A figure that should grow no faster than the number of keys or leases.</summary>
-internal readonly record struct Cost(string Name, double Amount, string Unit);
+/// <summary>A figure of one round.</summary>
+internal readonly record struct Cost(string Name, double Amount, string Unit)
+{
+    /// <summary>The goal for kvd's figure.</summary>
+    public Goal? Goal { get; init; }
+
+    /// <summary>The goal for kvd's figure over etcd's.</summary>
+    public Goal? OverEtcd { get; init; }
+}

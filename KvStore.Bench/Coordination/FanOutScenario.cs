@@ -1,76 +1,83 @@
-using System.Diagnostics;
-using KvStore.Bench.Load;
+using KvStore.Bench.Probes;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
+using static System.FormattableString;
 
 namespace KvStore.Bench.Coordination;
 
-/// <summary>The time from sending a put until the last watcher of its prefix has the event. The samples of all rounds are pooled.</summary>
-internal sealed class FanOutScenario(WatcherLayout layout, int puts) : IComparedScenario
+/// <summary>Each client watches a prefix: what that costs without changes, and what one change costs.</summary>
+internal sealed record FanOutScenario(int Watchers)
 {
-    private static readonly TimeSpan EventTimeout = TimeSpan.FromSeconds(30);
+    private const int WarmUps = 3;
 
-    private readonly byte[] _prefix = [.. "fan-out/"u8, .. BitConverter.GetBytes(layout.Watchers), .. BitConverter.GetBytes(layout.Clients), (byte)'/'];
-    private readonly Dictionary<string, Samples> _samples = [];
-    private TaskCompletionSource<long> _lastArrival = new();
-    private int _missing;
+    /// <summary>The time after a delivery in which the watchers ask again.</summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Changes are lone ones: each finds the watchers waiting, and the servers at rest.</summary>
-    private TimeSpan Pause => TimeSpan.FromMilliseconds(2 + (layout.Watchers / 40));
+    public int Keys { get; init; } = 10;
 
-    public async Task MeasureAsync(ServerCluster cluster, CancellationToken cancellation)
+    public bool HasTag { get; init; }
+
+    /// <summary>Whether each watcher has its own prefix. Then there are no changes.</summary>
+    public bool IsDistinct { get; init; }
+
+    public TimeSpan Idle { get; init; }
+
+    public int Changes { get; init; }
+
+    private string Name => Invariant($"{Watchers:N0} watchers of ")
+        + (IsDistinct ? "distinct prefixes" : Invariant($"{Keys:N0} keys")) + (HasTag ? " with a hash tag" : "");
+
+    public async Task<IReadOnlyList<Cost>> MeasureAsync(ClientGroup clients)
     {
-        await using ClientGroup writer = await ClientGroup.ConnectAsync(cluster, 1, cancellation);
-        await using ClientGroup watchers = await ClientGroup.ConnectAsync(cluster, layout.Clients, cancellation);
-        await watchers.WatchAsync(layout.Watchers, _prefix, OnEvent, cancellation);
-        for (int warmUp = 0; warmUp < puts / 4; warmUp++)
-            await ChangeAsync(writer[0], warmUp, cancellation);
+        await clients.ResizeAsync(Watchers);
+        string root = clients.NewPrefix(HasTag);
+        await clients.FillAsync(IsDistinct ? Keys * Watchers : Keys, key => $"{PrefixOf(key / Keys)}{key % Keys}");
+        var deliveries = new Deliveries(WarmUps + Changes, Watchers);
+        await using var watches = new Jobs();
+        await clients.StartAsync(
+            watches, Watchers, (at, job) => clients[at].WatchAsync(PrefixOf(at), deliveries.NewWatcher(), job));
 
-        _samples.TryAdd(cluster.Name, new Samples());
-        Samples samples = _samples[cluster.Name];
+        // This comes first, because a change makes all waits over HTTP end at the same time.
+        List<Cost> costs = Idle > TimeSpan.Zero ? [await IdleAsync(clients)] : [];
+        if (Changes > 0)
+            costs.AddRange(await ChangeAsync(clients, PrefixOf(0) + "0", deliveries));
+        return costs;
+
+        string PrefixOf(int watcher) => IsDistinct ? $"{root}{watcher}/" : root;
+    }
+
+    private async Task<Cost> IdleAsync(ClientGroup clients)
+    {
+        await Task.Delay(CoordinationRun.Settling, clients.Cancellation);
+        ServerUsage usage = await ServerUsage.ObserveAsync(clients.Target.Cluster, Idle, clients.Cancellation);
+        return new($"{Name}: idle CPU", 100 * usage.Cores, "%") { OverEtcd = Goal.AtMost(IsDistinct ? 5 : 2.5) };
+    }
+
+    private async Task<Cost[]> ChangeAsync(ClientGroup clients, string key, Deliveries deliveries)
+    {
+        ServerCluster cluster = clients.Target.Cluster;
+        for (int change = 0; change < WarmUps; change++)
+            await PutAsync(change);
+        var received = new ReceivedBytes();
         double cpuBefore = cluster.CpuSeconds;
-        for (int put = 0; put < puts; put++)
-            samples.Latencies.Record((long)(await ChangeAsync(writer[0], put, cancellation)).TotalNanoseconds);
-        samples.CpuSeconds += cluster.CpuSeconds - cpuBefore;
-    }
+        var delays = new List<double>();
+        while (delays.Count < Changes)
+            delays.Add(await PutAsync(WarmUps + delays.Count));
+        double cpuMs = 1e3 * (cluster.CpuSeconds - cpuBefore) / Changes;
+        double bytes = (double)received.Count / Changes / Watchers;
+        return
+        [
+            new($"{Name}: CPU of a change", cpuMs, "ms") { OverEtcd = Goal.AtMost(2) },
+            new($"{Name}: delay of a change", Statistics.Median(delays), "ms"),
+            new($"{Name}: bytes of a change for each", bytes, "B") { Goal = Goal.AtMost(1_000) },
+        ];
 
-    public IEnumerable<ReportRow> Rows()
-    {
-        ReportRow tail = ComparedRow.Of($"put to {layout}: p99", _samples, static all => all.Latencies.QuantileNs(0.99) / 1e6, "ms", Goal.AtMost(1));
-        yield return ComparedRow.Of($"put to {layout}: median", _samples, static all => all.Latencies.QuantileNs(0.5) / 1e6, "ms", Goal.AtMost(1));
-        yield return tail;
-        yield return ComparedRow.Of($"put to {layout}: servers' CPU", _samples, static all => 1e3 * all.CpuSeconds / all.Latencies.Count, "ms", null);
-        if (layout is { Watchers: 1000, Clients: 1000 } && tail.Ours is not null)
-            yield return tail with { Name = $"put to {layout}: p99 against 100 ms", Peer = null, Limit = 100 };
-    }
-
-    private async Task<TimeSpan> ChangeAsync(ICoordinationClient writer, int number, CancellationToken cancellation)
-    {
-        await Task.Delay(Pause, cancellation);
-        (_lastArrival, _missing) = (new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously), layout.Watchers);
-        byte[] key = [.. _prefix, (byte)(number % 16)];
-        long sent = Stopwatch.GetTimestamp();
-        await writer.PutAsync(key, CoordinationRun.Value);
-        try
+        async Task<double> PutAsync(int change)
         {
-            return Stopwatch.GetElapsedTime(sent, await _lastArrival.Task.WaitAsync(EventTimeout, cancellation));
+            double ms =
+                await deliveries.TimeAsync(change, value => clients[0].PutAsync(key, value), clients.Cancellation);
+            await Task.Delay(Pause, clients.Cancellation);
+            return ms;
         }
-        catch (TimeoutException error)
-        {
-            throw new LoadFailedException($"{_missing} of {layout.Watchers} watchers have not seen a put", error);
-        }
-    }
-
-    private void OnEvent()
-    {
-        if (Interlocked.Decrement(ref _missing) == 0)
-            _lastArrival.SetResult(Stopwatch.GetTimestamp());
-    }
-
-    private sealed class Samples
-    {
-        public LatencyHistogram Latencies { get; } = new();
-
-        public double CpuSeconds { get; set; }
     }
 }

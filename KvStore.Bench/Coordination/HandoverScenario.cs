@@ -1,65 +1,65 @@
-using System.Diagnostics;
 using KvStore.Bench.Load;
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
+using static System.FormattableString;
 
 namespace KvStore.Bench.Coordination;
 
 /// <summary>
-/// Contenders with a client each acquire one lock, release it at once, and ask again. Only an acquisition by another contender than the previous holder is a
-/// handover. The spread of the acquisitions shows whether the rate was bought by starving some contenders.
+/// Contenders with a client each acquire one lock, hold it, release it, and ask again. Only an acquisition by another
+/// contender than the previous holder is a handoff. In a fair queue, each waits one turn for each other contender.
 /// </summary>
-internal sealed class HandoverScenario(int contenders, LoadTiming timing) : IComparedScenario
+internal sealed class HandoverScenario(int contenders, int holdMs, TimeSpan duration)
 {
-    private readonly byte[] _key = [.. "handover/"u8, .. BitConverter.GetBytes(contenders)];
-    private readonly Dictionary<string, List<Round>> _rounds = [];
+    private double _endMs;
+    private int _holders;
 
-    public async Task MeasureAsync(ServerCluster cluster, CancellationToken cancellation)
+    // Only the holder of the lock changes these.
+    private int _previous = -1;
+    private int _turns;
+    private int _handoffs;
+    private int _longestWait;
+
+    /// <summary>For the handoffs over etcd's.</summary>
+    public Goal? RateGoal { get; init; }
+
+    public async Task<IReadOnlyList<Cost>> MeasureAsync(ClientGroup clients)
     {
-        await using ClientGroup clients = await ClientGroup.ConnectAsync(cluster, contenders, cancellation);
-        var round = new Round(contenders, timing);
+        await clients.ResizeAsync(contenders);
+        string key = clients.NewPrefix() + "lock";
+
+        // One turn of each opens its connections.
+        await ClientGroup.ForEachAsync(
+            contenders, at => clients[at].WithLockAsync(key, static () => Task.CompletedTask), clients.Cancellation);
+        _endMs = Monotonic.NowMs + duration.TotalMilliseconds;
         await Task.WhenAll(Enumerable.Range(0, contenders).Select(async contender =>
         {
-            while (!round.IsOver && !cancellation.IsCancellationRequested)
-                await clients[contender].WithLockAsync(_key, () => round.OnAcquired(contender));
-        }));
-        cancellation.ThrowIfCancellationRequested();
-        _rounds.TryAdd(cluster.Name, []);
-        _rounds[cluster.Name].Add(round);
+            while (Monotonic.NowMs < _endMs)
+            {
+                int askedAt = Volatile.Read(ref _turns);
+                await clients[contender].WithLockAsync(key, () => Task.Run(() => Hold(contender, askedAt)));
+            }
+        })).WaitAsync(clients.Cancellation);
+        string name = Invariant($"{contenders:N0} contenders hold a lock for {holdMs} ms");
+        return
+        [
+            new($"{name}: handoffs", _handoffs / duration.TotalSeconds, "/s") { OverEtcd = RateGoal },
+            new($"{name}: longest wait", _longestWait, "turns") { Goal = Goal.AtMost(1.5 * contenders) },
+        ];
     }
 
-    public IEnumerable<ReportRow> Rows() =>
-    [
-        Row("handovers", round => round.Handovers / timing.Duration.TotalSeconds, "1/s", Goal.AtLeast(1)),
-        Row("acquisitions", round => round.Acquisitions.Sum() / timing.Duration.TotalSeconds, "1/s", null),
-        Row("fewest acquisitions of a contender", static round => 100 * round.Acquisitions.Min() / round.Acquisitions.Average(), "% of mean", null),
-        Row("most acquisitions of a contender", static round => 100 * round.Acquisitions.Max() / round.Acquisitions.Average(), "% of mean", null),
-    ];
-
-    private ReportRow Row(string what, Func<Round, double> figure, string unit, Goal? goal) =>
-        ComparedRow.Of($"lock, {contenders} contenders: {what}", _rounds, rounds => Statistics.Median(rounds.Select(figure)), unit, goal);
-
-    /// <summary>The counts of one round. Only the holder of the lock changes them.</summary>
-    private sealed class Round(int contenders, LoadTiming timing)
+    /// <summary>It blocks its thread, because the runtime's timers are too coarse for a millisecond.</summary>
+    private void Hold(int contender, int askedAt)
     {
-        private readonly Stopwatch _clock = Stopwatch.StartNew();
-        private int _previous = -1;
-
-        public int[] Acquisitions { get; } = new int[contenders];
-
-        public int Handovers { get; private set; }
-
-        public bool IsOver => _clock.Elapsed >= timing.WarmUp + timing.Duration;
-
-        public void OnAcquired(int contender)
+        if (Interlocked.Increment(ref _holders) > 1)
+            throw new LoadFailedException("a lock has two holders");
+        _longestWait = Math.Max(_longestWait, _turns - askedAt);
+        _turns++;
+        if (Monotonic.NowMs < _endMs)
         {
-            if (_clock.Elapsed >= timing.WarmUp && !IsOver)
-            {
-                Acquisitions[contender]++;
-                if (contender != _previous)
-                    Handovers++;
-            }
+            _handoffs += contender == _previous ? 0 : 1;
             _previous = contender;
+            Thread.Sleep(holdMs);
         }
+        Interlocked.Decrement(ref _holders);
     }
 }

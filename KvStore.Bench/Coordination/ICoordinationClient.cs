@@ -1,14 +1,22 @@
 namespace KvStore.Bench.Coordination;
 
-/// <summary>One client of a store, with connections of its own, as one process would have. Disposing it ends its watches.</summary>
+/// <summary>One client of a store, with connections of its own, as one process would have.</summary>
 internal interface ICoordinationClient : IAsyncDisposable
 {
+    /// <summary>The time to live of a registration, which is the default of kvd's clients.</summary>
+    const int TtlSeconds = 15;
+
+    static TimeSpan RenewalPeriod => TimeSpan.FromSeconds(TtlSeconds / 5);
+
     /// <summary>A put that a majority has synced.</summary>
-    Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value);
+    Task PutAsync(string key, byte[] value);
 
-    /// <summary>Returns when the watch is established. From then on, <paramref name="onEvent"/> is called for each change, and must not block.</summary>
-    Task WatchAsync(ReadOnlyMemory<byte> key, bool isPrefix, Action onEvent);
+    /// <summary>Reads the keys of a prefix, and follows them until the job is stopped.</summary>
+    Task WatchAsync(string prefix, ChangeHandler onChange, Job job);
 
-    /// <summary>Waits for the lock, calls <paramref name="whileHeld"/>, and releases the lock.</summary>
-    Task WithLockAsync(ReadOnlyMemory<byte> key, Action whileHeld);
+    /// <summary>Keeps a record with a lease until the job is stopped, and then revokes the lease.</summary>
+    Task RegisterAsync(string key, byte[] value, Job job);
+
+    /// <summary>Waits for the lock, awaits <paramref name="whileHeld"/>, and releases the lock.</summary>
+    Task WithLockAsync(string key, Func<Task> whileHeld);
 }

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Reports;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Bench.Coordination;
@@ -11,7 +10,6 @@ namespace KvStore.Bench.Coordination;
 internal static class LeaseScenario
 {
     private const int RenewalsPerTtl = 5;
-    private const int FewLeases = 100;
 
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ExpiryTimeout = TimeSpan.FromSeconds(120);
@@ -20,7 +18,7 @@ internal static class LeaseScenario
     /// <summary>Grants leases, lets them renew, and closes their client, which leaves them to expire.</summary>
     public static async Task<IReadOnlyList<Cost>> MeasureAsync(KvdCluster cluster, int count, CancellationToken cancellation)
     {
-        await CoordinationRun.WarmUpAsync(cluster, cancellation);
+        await CoordinationRun.WarmUpAsync(new Target(Target.Native, cluster), cancellation);
         await using KvClient observer = await cluster.ConnectAsync(cancellation);
         var costs = new List<Cost>();
         await using (KvClient holder = await cluster.ConnectAsync(cancellation))
@@ -28,7 +26,7 @@ internal static class LeaseScenario
             var leases = new KvLease[count];
             long before = cluster.ResidentBytes;
             var clock = Stopwatch.StartNew();
-            await ClientGroup.ForEachAsync(count, async number => leases[number] = await RegisterAsync(holder, number, Ttl, cancellation), cancellation);
+            await ClientGroup.ForEachAsync(count, async number => leases[number] = await RegisterAsync(holder, number, cancellation), cancellation);
             costs.Add(new Cost("time to grant all", clock.Elapsed.TotalMilliseconds, "ms"));
             ServerUsage usage = await ServerUsage.ObserveAsync(cluster, 2 * Ttl / RenewalsPerTtl, cancellation);
             RequireKept(leases);
@@ -40,28 +38,10 @@ internal static class LeaseScenario
         return costs;
     }
 
-    /// <summary>Renewals that are spread evenly are the worst case, because the fewest share a sync.</summary>
-    public static async Task<IReadOnlyList<ReportRow>> WearAsync(KvdCluster cluster, int periods, CancellationToken cancellation)
-    {
-        TimeSpan ttl = new LockOptions().Ttl;
-        TimeSpan period = ttl / RenewalsPerTtl;
-        await using KvClient holder = await cluster.ConnectAsync(cancellation);
-        KvLease[] leases = await Task.WhenAll(Enumerable.Range(0, FewLeases).Select(async number =>
-        {
-            await Task.Delay(period * number / FewLeases, cancellation);
-            return await RegisterAsync(holder, number, ttl, cancellation);
-        }));
-        await Task.Delay(CoordinationRun.Settling, cancellation);
-        ServerUsage usage = await ServerUsage.ObserveAsync(cluster, periods * period, cancellation);
-        RequireKept(leases);
-        double gigabytes = usage.WalBytes * TimeSpan.SecondsPerDay / 1e9;
-        return [new ReportRow($"{FewLeases} leases of {ttl.TotalSeconds} s: WAL of a node", gigabytes, null, null, "GB a day", Goal.AtMost(3))];
-    }
-
-    private static async Task<KvLease> RegisterAsync(KvClient client, int number, TimeSpan ttl, CancellationToken cancellation)
+    private static async Task<KvLease> RegisterAsync(KvClient client, int number, CancellationToken cancellation)
     {
         byte[] key = [.. Prefix, .. Encoding.ASCII.GetBytes($"{number}")];
-        KvLease lease = await client.GrantAsync(key, ttl, cancellation);
+        KvLease lease = await client.GrantAsync(key, Ttl, cancellation);
         await client.PutAsync(key, CoordinationRun.Value, WriteOptions.Strong with { Lease = lease.Id }, cancellation);
         return lease;
     }

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Reports;
@@ -13,20 +12,6 @@ internal static class WatchCostScenario
 
     private static readonly LoadTiming Slice = new(TimeSpan.FromSeconds(0.1), TimeSpan.FromSeconds(0.7));
 
-    /// <param name="observed">A poll is held for 30 s, so a shorter time misses the cost of renewing the polls.</param>
-    public static async Task<IReadOnlyList<ReportRow>> IdleAsync(KvdCluster cluster, WatcherLayout layout, TimeSpan observed, CancellationToken cancellation)
-    {
-        await using ClientGroup clients = await ClientGroup.ConnectAsync(cluster, layout.Clients, cancellation);
-        await clients.WatchAsync(layout.Watchers, "idle/"u8.ToArray(), static () => { }, cancellation);
-        await Task.Delay(CoordinationRun.Settling, cancellation);
-        ServerUsage usage = await ServerUsage.ObserveAsync(cluster, observed, cancellation);
-        return
-        [
-            new ReportRow($"idle, {layout}: CPU of the busiest node", 100 * usage.BusiestCores, null, null, "% of a core", Goal.AtMost(5)),
-            new ReportRow($"idle, {layout}: CPU of all nodes", 100 * usage.Cores, null, null, "% of a core", null),
-        ];
-    }
-
     /// <summary>
     /// Compares the CPU time of a put in a cluster with watchers of other prefixes, and in one without. There are two clusters because a feed outlives its
     /// watchers by a minute. The load alternates in short slices (A B B A), so that drifts of the machine meet both.
@@ -34,9 +19,11 @@ internal static class WatchCostScenario
     public static async Task<IReadOnlyList<ReportRow>> UnwatchedAsync(KvdCluster watched, KvdCluster plain, int pairs, CancellationToken cancellation)
     {
         var keys = new KeySpace(10_000, CoordinationRun.Value.Length);
-        await using ClientGroup clients = await ClientGroup.ConnectAsync(watched, Prefixes, cancellation);
-        await ClientGroup.ForEachAsync(10 * Prefixes,
-            number => clients[number].WatchAsync(Encoding.ASCII.GetBytes($"other/{number % Prefixes}/"), isPrefix: true, static () => { }), cancellation);
+        await using var clients = new ClientGroup(new Target(Target.Native, watched), cancellation);
+        await clients.ResizeAsync(Prefixes);
+        await using var watches = new Jobs();
+        await clients.StartAsync(watches, 10 * Prefixes,
+            (number, job) => clients[number].WatchAsync($"other/{number % Prefixes}/", Deliveries.Ignore, job));
         (List<double> with, List<double> without) = ([], []);
         (KvdCluster Cluster, List<double> Costs)[] order = [(watched, with), (plain, without)];
         for (int pair = 0; pair <= pairs; pair++, Array.Reverse(order))

@@ -49,10 +49,13 @@ internal static class WatchedKeysScenario
 
     private static async Task<Cost[]> WatchEachAsync(KvdCluster cluster, KeySpace keys, CancellationToken cancellation)
     {
-        await using ClientGroup clients = await ClientGroup.ConnectAsync(cluster, Clients, cancellation);
+        await using var clients = new ClientGroup(new Target(Target.Native, cluster), cancellation);
+        await clients.ResizeAsync(Clients);
+        await using var watches = new Jobs();
         (long serversBefore, long clientBefore) = (cluster.ResidentBytes, GC.GetTotalMemory(forceFullCollection: true));
         var clock = Stopwatch.StartNew();
-        await ClientGroup.ForEachAsync(keys.Count, number => clients[number].WatchAsync(keys[number], isPrefix: false, static () => { }), cancellation);
+        await clients.StartAsync(
+            watches, keys.Count, (at, job) => ((KvdCoordinationClient)clients[at]).WatchKeyAsync(keys[at], job));
         double ms = clock.Elapsed.TotalMilliseconds;
         ServerUsage usage = await ServerUsage.ObserveAsync(cluster, 2 * CoordinationRun.Settling, cancellation);
         return

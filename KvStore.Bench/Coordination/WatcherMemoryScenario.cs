@@ -1,23 +1,20 @@
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Coordination;
 
-/// <summary>The growth of the resident memory of all three servers, for each watcher of a prefix. It needs a new cluster.</summary>
-internal sealed class WatcherMemoryScenario(WatcherLayout layout) : IComparedScenario
+/// <summary>The growth of the servers' resident memory for each client that watches. It needs a new cluster.</summary>
+internal static class WatcherMemoryScenario
 {
-    private readonly Dictionary<string, double> _bytes = [];
-
-    public async Task MeasureAsync(ServerCluster cluster, CancellationToken cancellation)
+    public static async Task<Cost> MeasureAsync(Target target, int watchers, CancellationToken cancellation)
     {
-        await CoordinationRun.WarmUpAsync(cluster, cancellation);
-        long before = cluster.ResidentBytes;
-        await using ClientGroup clients = await ClientGroup.ConnectAsync(cluster, layout.Clients, cancellation);
-        await clients.WatchAsync(layout.Watchers, "memory/"u8.ToArray(), static () => { }, cancellation);
+        await CoordinationRun.WarmUpAsync(target, cancellation);
+        long before = target.Cluster.ResidentBytes;
+        await using var clients = new ClientGroup(target, cancellation);
+        await clients.ResizeAsync(watchers);
+        await using var watches = new Jobs();
+        await clients.StartAsync(watches, watchers, (at, job) => clients[at].WatchAsync("m/", Deliveries.Ignore, job));
         await Task.Delay(CoordinationRun.Settling, cancellation);
-        _bytes[cluster.Name] = cluster.ResidentBytes - before;
+        double kilobytes = (target.Cluster.ResidentBytes - before) / 1e3 / watchers;
+        return new("servers' memory for each watcher", kilobytes, "kB") { OverEtcd = Goal.AtMost(1) };
     }
-
-    public IEnumerable<ReportRow> Rows() =>
-        [ComparedRow.Of($"servers' memory per watcher, {layout}", _bytes, bytes => bytes / 1e3 / layout.Watchers, "kB", Goal.AtMost(1))];
 }

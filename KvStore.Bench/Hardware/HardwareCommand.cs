@@ -26,8 +26,7 @@ internal sealed class HardwareCommand
     private readonly Option<int?> _peerRounds =
         CommonOptions.Count("--peer-rounds", "fewer rounds for etcd and Redis in bulk, snapshot, sustained and overload");
 
-    private readonly Option<bool> _keep =
-        new("--keep") { Description = "keep the rows of the --json file that this run does not measure" };
+    private readonly Option<bool> _keep = CommonOptions.Keep();
 
     private int _exitCode;
 

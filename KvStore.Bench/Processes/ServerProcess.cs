@@ -36,6 +36,9 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>The largest resident set since its start, in bytes; 0 when it has exited.</summary>
     public long PeakResidentBytes => ReadProcNumber("status", "VmHWM:") * 1024;
 
+    /// <summary>Bytes that it has sent to the disk, without those of the file system's journal.</summary>
+    public long DiskBytes => ReadProcNumber("io", "write_bytes:");
+
     /// <summary>Bytes that kvd's log writer has written, in whole pages. The zeros of new segments do not count.</summary>
     public long WalBytes =>
         Threads.Where(thread => ReadProc($"task/{thread}/comm") == "wal\n").Sum(thread => ReadProcNumber($"task/{thread}/io", "wchar:"));

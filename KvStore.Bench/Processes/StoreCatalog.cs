@@ -30,6 +30,18 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),
     };
 
+    /// <summary>kvd with its etcd listener, or etcd with its fastest transport. Both use TLS.</summary>
+    public async Task<ServerCluster> CreateForFleetAsync(string name, CancellationToken cancellation)
+    {
+        if (name == "kvd")
+            return CreateWithListener(slot: 0, isSecured: true);
+        CommandRun help = await CommandRun.RunAsync("etcd", ["--help"], cancellation);
+        return new EtcdCluster(dataParent, firstPort + PortsPerStore, isSecured: true)
+        {
+            HasHttpPort = (help.Output + help.Errors).Contains(EtcdCluster.HttpPortFlag, StringComparison.Ordinal),
+        };
+    }
+
     /// <summary>A kvd cluster that can run beside the first. It takes the ports of etcd.</summary>
     public KvdCluster CreateSecondKvd() => new(Kvd, dataParent, firstPort + PortsPerStore, partitions);
 

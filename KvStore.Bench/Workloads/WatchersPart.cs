@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -29,17 +28,16 @@ internal sealed class WatchersPart(CommonOptions common) : IClusterPart
         {
             await using KvdCluster cluster = common.Catalog(arguments).CreateWithListener(slot: 0, isSecured: isSecured);
             await cluster.StartAsync(cancellation);
-            using X509Certificate2? authority = isSecured ? await cluster.AuthorityAsync(cancellation) : null;
-            rows.AddRange(await MeasureAsync(cluster, authority, arguments.GetValue(common.Quick) ? 100 : 1_000, cancellation));
+            rows.AddRange(await MeasureAsync(cluster, arguments.GetValue(common.Quick) ? 100 : 1_000, cancellation));
         }
         return rows;
     }
 
-    private static async Task<ReportRow[]> MeasureAsync(KvdCluster cluster, X509Certificate2? authority, int count, CancellationToken cancellation)
+    private static async Task<ReportRow[]> MeasureAsync(KvdCluster cluster, int count, CancellationToken cancellation)
     {
         int connections = 0;
-        GrpcChannel[] channels = [.. Enumerable.Range(0, count).Select(_ => Open(cluster, authority, () => Interlocked.Increment(ref connections)))];
-        using GrpcChannel writer = Open(cluster, authority, static () => { });
+        GrpcChannel[] channels = [.. Enumerable.Range(0, count).Select(_ => Open(cluster, () => Interlocked.Increment(ref connections)))];
+        using GrpcChannel writer = Open(cluster, static () => { });
         var limits = new CallOptions(deadline: DateTime.UtcNow + Patience, cancellationToken: cancellation);
         try
         {
@@ -66,7 +64,7 @@ internal sealed class WatchersPart(CommonOptions common) : IClusterPart
     }
 
     /// <param name="onConnect">The handler reconnects silently after a GOAWAY, which only the number of connections shows.</param>
-    private static GrpcChannel Open(KvdCluster cluster, X509Certificate2? authority, Action onConnect)
+    private static GrpcChannel Open(KvdCluster cluster, Action onConnect)
     {
         var handler = new SocketsHttpHandler
         {
@@ -79,12 +77,9 @@ internal sealed class WatchersPart(CommonOptions common) : IClusterPart
                 return client.GetStream();
             },
         };
-        if (authority is not null)
-        {
-            handler.SslOptions.CertificateChainPolicy =
-                new() { TrustMode = X509ChainTrustMode.CustomRootTrust, CustomTrustStore = { authority }, RevocationMode = X509RevocationMode.NoCheck };
-        }
-        var url = new UriBuilder(cluster.EtcdUrls[0]) { Scheme = authority is null ? "http" : "https" };
+        if (cluster.IsSecured)
+            handler.SslOptions = cluster.ListenerTls();
+        var url = new UriBuilder(cluster.EtcdUrls[0]) { Scheme = cluster.IsSecured ? "https" : "http" };
         return GrpcChannel.ForAddress(url.Uri, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
     }
 

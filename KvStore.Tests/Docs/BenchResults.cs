@@ -24,6 +24,8 @@ internal sealed class BenchResults(string text)
         return (double)found.ShouldHaveSingleItem(name)[field].ShouldNotBeNull($"{field} of {name}");
     }
 
+    public string Unit(string name) => (string)_rows.Single(row => (string?)row["name"] == name)["unit"]!;
+
     private static string Read(string file) =>
         File.ReadAllText(Path.Combine(SourceFiles.Root, "KvStore.Bench/Results", file));
 }

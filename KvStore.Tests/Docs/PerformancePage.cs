@@ -34,6 +34,7 @@ internal static class PerformancePage
         "background" => HardwareTables.Background,
         "trips" => HardwareTables.RoundTrips,
         "calibration" => HardwareTables.Calibration,
+        "fleets" => FleetTable.Of(BenchResults.Of("coordination")),
         "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
         "ratios" => Table(
             ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],

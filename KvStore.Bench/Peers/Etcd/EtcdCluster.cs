@@ -6,7 +6,12 @@ namespace KvStore.Bench.Peers.Etcd;
 /// <summary>Three etcd members with default durability: every member syncs its log before it acknowledges.</summary>
 internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecured = false) : ServerCluster("etcd", dataParent, firstPort)
 {
-    private ServerCertificate? _certificate;
+    public const string HttpPortFlag = "--listen-client-http-urls";
+
+    public ServerCertificate? Certificate { get; private set; }
+
+    /// <summary>Whether the JSON gateway has a port of its own, which makes gRPC over TLS faster.</summary>
+    public bool HasHttpPort { get; init; }
 
     public override string Settings =>
         "three members, default durability: a put is acknowledged when a majority synced its log; "
@@ -21,7 +26,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
 
     public IReadOnlyList<string> ClientUrls => [.. Enumerable.Range(0, Servers).Select(ClientUrl)];
 
-    public override ILoadTarget CreateTarget(ConnectionDesign design) => new EtcdTarget(ClientUrls, design, _certificate);
+    public override ILoadTarget CreateTarget(ConnectionDesign design) => new EtcdTarget(ClientUrls, design, Certificate);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         ("etcdctl", ["--endpoints", Address(0, 0), "get", key, "--print-value-only"]);
@@ -39,15 +44,17 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
         ];
         if (isSecured)
         {
-            _certificate ??= ServerCertificate.CreateIn(Data);
-            arguments.AddRange(["--cert-file", _certificate.Path, "--key-file", _certificate.KeyPath, "--peer-auto-tls"]);
+            Certificate ??= ServerCertificate.CreateIn(Data);
+            arguments.AddRange(["--cert-file", Certificate.Path, "--key-file", Certificate.KeyPath, "--peer-auto-tls"]);
         }
+        if (HasHttpPort)
+            arguments.AddRange([HttpPortFlag, Url(server, (2 * Servers) + server)]);
         return Start(server, ["etcd", .. arguments]);
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
-        string? leader = await EtcdTarget.FindLeaderAsync(ClientUrls, _certificate, cancellation);
+        string? leader = await EtcdTarget.FindLeaderAsync(ClientUrls, Certificate, cancellation);
         LeaderUrl = leader ?? LeaderUrl;
         return leader is not null;
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using KvStore.Bench.Load;
@@ -28,6 +29,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private bool _initialised;
+    private X509Certificate2? _authority;
 
     public override string Settings => $"{size} nodes, {partitions} partitions, defaults: " + (StandsInForEtcd
         ? "a put is acknowledged after a majority's fdatasync; puts and linearizable gets over gRPC, at the primary of etcd's keys"
@@ -49,6 +51,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>The clients' token, once a secured cluster has started.</summary>
     public Credentials? Credentials { get; private set; }
 
+    /// <summary>The same token, with the addresses.</summary>
+    public string ConnectionString { get; private set; } = "";
+
     /// <summary>The directory that holds the data directories of all nodes.</summary>
     public string DataPath => Data.Path;
 
@@ -69,6 +74,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private KvClientOptions ClientOptions => new()
     {
         Endpoints = Endpoints,
+        Credentials = Credentials,
         InlineCompletions = true,
         Name = "kvd-bench",
         Timeout = Patience,
@@ -111,9 +117,16 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public Task<KvClient> ConnectManualAsync(CancellationToken cancellation) =>
         KvClient.ConnectAsync(ClientOptions with { WriteOrigin = WriteOrigin.Manual() }, cancellation);
 
-    /// <summary>The authority that has issued the certificates of the nodes' listeners.</summary>
-    public async Task<X509Certificate2> AuthorityAsync(CancellationToken cancellation) =>
-        X509Certificate2.CreateFromPem((await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(0), "cluster", "ca"], cancellation)).Output);
+    /// <summary>Trusts the authority that has issued the certificates of a secured cluster's listeners.</summary>
+    public SslClientAuthenticationOptions ListenerTls() => new()
+    {
+        CertificateChainPolicy = new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            CustomTrustStore = { _authority! },
+            RevocationMode = X509RevocationMode.NoCheck,
+        },
+    };
 
     /// <summary>Waits until each partition has its preferred primary. In a new cluster, one node may lead most.</summary>
     public async Task WaitForBalanceAsync(CancellationToken cancellation)
@@ -210,7 +223,14 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         if (Credentials is null)
         {
             using var created = JsonDocument.Parse(await RunAsync(0, ["token", "create", TokenName, "--role", "write"], cancellation));
-            Credentials = KvClientOptions.Parse(created.RootElement.GetProperty("connect").GetString()!).Credentials;
+            ConnectionString = created.RootElement.GetProperty("connect").GetString()!;
+            Credentials = KvClientOptions.Parse(ConnectionString).Credentials;
+        }
+        if (HasEtcdListener && _authority is null)
+        {
+            string[] command = ["--endpoints", LocalSocket(0), "cluster", "ca"];
+            CommandRun printed = await CommandRun.RunAsync(binary.ControlPath, command, cancellation);
+            _authority = X509Certificate2.CreateFromPem(printed.Output);
         }
         for (int server = 0; server < size; server++)
         {

@@ -1,4 +1,5 @@
 using KvStore.Bench.Coordination;
+using KvStore.Bench.Load;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Bench.Peers.Kvd;
@@ -8,49 +9,43 @@ internal sealed class KvdCoordinationClient(KvClient client) : ICoordinationClie
 {
     private static readonly WatchOptions OneKey = new() { IsKey = true };
 
-    private readonly CancellationTokenSource _closing = new();
-    private readonly List<Task> _watches = [];
+    public async Task PutAsync(string key, byte[] value) => await client.PutAsync(key, value);
 
-    public async Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) => await client.PutAsync(key, value);
+    public Task WatchAsync(string prefix, ChangeHandler onChange, Job job) =>
+        FollowAsync(client.WatchAsync(prefix, null, job.Stop), onChange, job);
 
-    public async Task WatchAsync(ReadOnlyMemory<byte> key, bool isPrefix, Action onEvent)
+    public Task WatchKeyAsync(ReadOnlyMemory<byte> key, Job job) =>
+        FollowAsync(client.WatchAsync(key, OneKey, job.Stop), Deliveries.Ignore, job);
+
+    public async Task RegisterAsync(string key, byte[] value, Job job)
     {
-        IAsyncEnumerator<WatchUpdate> updates = client.WatchAsync(key, isPrefix ? null : OneKey).GetAsyncEnumerator(_closing.Token);
-        await updates.MoveNextAsync();
-        Task following = FollowAsync(updates, onEvent);
-        lock (_watches)
-            _watches.Add(following);
+        await using KvLease lease = await client.GrantAsync(key, TimeSpan.FromSeconds(ICoordinationClient.TtlSeconds));
+        await client.PutAsync(key, value, WriteOptions.Strong with { Lease = lease.Id });
+        job.OnReady();
+        await Task.Delay(Timeout.Infinite, job.Stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (lease.LostReason is { } reason)
+            throw new LoadFailedException($"a lease was lost: {reason}");
     }
 
-    public async Task WithLockAsync(ReadOnlyMemory<byte> key, Action whileHeld)
+    public async Task WithLockAsync(string key, Func<Task> whileHeld)
     {
-        KvLock held = await client.LockAsync(key);
-        whileHeld();
+        await using KvLock held = await client.LockAsync(key);
+        await whileHeld();
         await held.ReleaseAsync();
     }
 
-    /// <summary>A watch that has failed throws here, so that no figure counts it as running.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await _closing.CancelAsync();
-        await Task.WhenAll(_watches);
-        await client.DisposeAsync();
-        _closing.Dispose();
-    }
+    public ValueTask DisposeAsync() => client.DisposeAsync();
 
-    private static async Task FollowAsync(IAsyncEnumerator<WatchUpdate> updates, Action onEvent)
+    private static async Task FollowAsync(IAsyncEnumerable<WatchUpdate> updates, ChangeHandler onChange, Job job)
     {
-        try
+        await foreach (WatchUpdate update in updates)
         {
-            while (await updates.MoveNextAsync())
+            job.OnReady();
+            foreach (WatchEvent change in update.Events)
             {
-                for (int left = updates.Current.Events.Count; left > 0; left--)
-                    onEvent();
+                if (change.Record is { } record)
+                    onChange(record.Value.Span);
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The client is being disposed.
         }
     }
 }

@@ -1,15 +1,6 @@
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
-namespace KvStore.Bench.Coordination;
-
-/// <summary>A measurement that runs on kvd and on etcd, and collects the figures of both.</summary>
-internal interface IComparedScenario
-{
-    Task MeasureAsync(ServerCluster cluster, CancellationToken cancellation);
-
-    IEnumerable<ReportRow> Rows();
-}
+namespace KvStore.Bench.Http;
 
 /// <summary>A row with kvd's figure as ours and etcd's as the peer's. Its goal is for their ratio, so it needs both.</summary>
 internal static class ComparedRow
