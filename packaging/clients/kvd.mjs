@@ -2,7 +2,7 @@
 // kvd.d.mts has the types, and describes each method. The guide is docs/how-to/use-python-and-node.md. MIT licence.
 
 import { Buffer } from "node:buffer";
-import { createHash, randomUUID } from "node:crypto";
+import { createHash, randomBytes, randomUUID } from "node:crypto";
 import dns from "node:dns";
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import * as http from "node:http";
@@ -27,6 +27,8 @@ const FIELDS = new Map([
 const COMMON_FIELDS = ["op", "key", "if_absent", "if_present", "if_version", "print_old"];
 /** A node that hangs delays a watch or a lock for this long, plus the time of one attempt. */
 const POLL_MS = 10_000;
+/** The first wait for a lock. Its end reveals a record that is not a lock, and an aborted caller can await it. */
+const FIRST_POLL_MS = 200;
 /** After a failure, the watches of a process return about so far apart. Their handshakes would delay the renewals. */
 const WATCH_GAP_MS = 50;
 /** How long a request may take beyond the end of a lock's wait. */
@@ -52,10 +54,11 @@ const SCHEMAS = new Map([
   ["GET keys", "kvd.scan/1"], ["POST get", "kvd.read/1"],
   ["POST leases/", "kvd.lease/1"], ["POST locks/", "kvd.lease/1"],
 ]);
+const DELETED = "kvd.deleted/1";
 const KEY_BYTES = 4096;
 const KEYS_PER_GET = 1000;
 const DAY_MS = 86_400_000;
-const NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record";
+const NOT_A_LOCK = "the key has a record that is not a lock";
 const TOKEN_FILE_BYTES = 64 << 10;
 /** Hexadecimal digits that may be a secret in the wrong place. Those within a longer name, as in user/HASH, are not. */
 const SECRET = /(?<![\w/.{}-])(?=\d*[a-f])([0-9a-f]{4})[0-9a-f]{28,}/gi;
@@ -237,42 +240,8 @@ export class Client {
   /** @param {string} prefix @param {ReadOptions} options */
   async *watch(prefix, options = {}) {
     const { signal, read } = readOptions(options);
-    const query = { prefix: prefixBytes(prefix), limit: 10_000, read };
-    let last = null;
-    /** @type {RequestOptions} */
-    let known = {};
-    for (;;) {
-      /** @type {Map<string, KvdRecord>} */
-      const records = new Map();
-      /** @type {Reply} */
-      let reply;
-      const staleOk = query.read === "local";
-      try {
-        waitingWatches++;
-        reply = await this.#nodes.request("GET", "keys", query, { ...known, signal });
-        if (reply.status === 304) continue;
-        const all = reply.headers["kvd-cursor"] ? this.scan(prefix, { signal, staleOk })
-          : reply.documents.map(recordOf);
-        for await (const record of all) records.set(record.key, record);
-      } catch (error) {
-        if (last === null || !hasStatus(error, TRANSIENT)) throw error;
-        continue;
-      } finally {
-        waitingWatches--;
-      }
-      // A node can wait for only one page. So a larger prefix is polled.
-      const isLarge = reply.headers["kvd-cursor"] !== undefined;
-      // A node of 0.4.0 does not send the header.
-      const stale = staleOk && (reply.headers["kvd-achieved"] !== "local" || [...records.values()].some(r => r.stale));
-      query.read = "quorum";
-      known = isLarge || stale ? {} : { headers: { "If-None-Match": reply.headers.etag ?? "" }, waitMs: POLL_MS };
-      const state = JSON.stringify([stale, [...records.values()].map(record => [record.key, record.revision])]);
-      // The property is not enumerable, so that the result still equals a plain Map.
-      Object.defineProperty(records, "stale", { value: stale });
-      if (state !== last) yield /** @type {import("./kvd.mjs").Records} */ (records);
-      last = state;
-      if (isLarge) await sleep(1000, signal);
-    }
+    const watch = new Watch(this.#nodes, prefixBytes(prefix), read, signal);
+    for (;;) yield await watch.next();
   }
 
   /**
@@ -330,7 +299,105 @@ async function get(send, key, timing, read = "quorum") {
   return new KvdRecord(keyText(key), reply.body, revisionOf(reply), lease, achieved === "nearest");
 }
 
-// Leases, locks and registrations
+// Watches, leases, locks and registrations
+
+/** Keeps a copy of a prefix. It hands out only copies of that, because a caller may change what it gets. */
+class Watch {
+  #nodes;
+  #query;
+  #signal;
+  /** @type {Map<string, KvdRecord> | null} */
+  #records = null;
+  #isStale = false;
+  #isLarge = false;
+  /** @type {string | undefined} The tag of the copy, if a node can wait for its change. */
+  #etag;
+
+  /** @param {Nodes} nodes @param {Uint8Array} prefix @param {string} read @param {AbortSignal} [signal] */
+  constructor(nodes, prefix, read, signal) {
+    this.#nodes = nodes;
+    this.#query = { prefix, limit: 10_000, read };
+    this.#signal = signal;
+  }
+
+  async next() {
+    for (let hasChanged = false; !hasChanged;) {
+      // A node can wait for only one page. So a larger prefix is polled.
+      if (this.#isLarge) await sleep(1000, this.#signal);
+      try {
+        waitingWatches++;
+        hasChanged = await this.#poll();
+      } catch (error) {
+        if (this.#records === null || !hasStatus(error, TRANSIENT)) throw error;
+      } finally {
+        waitingWatches--;
+      }
+    }
+    const copy = new Map();
+    for (const { key, value, revision, lease, stale } of this.#records?.values() ?? []) {
+      copy.set(key, new KvdRecord(key, value.slice(), revision, lease, stale));
+    }
+    // The property is not enumerable, so that the result still equals a plain Map.
+    return /** @type {import("./kvd.mjs").Records} */ (Object.defineProperty(copy, "stale", { value: this.#isStale }));
+  }
+
+  /** Resolves to whether the copy has changed. */
+  async #poll() {
+    if (this.#records === null || this.#etag === undefined) return this.#replace(await this.#list());
+    const headers = { "If-None-Match": this.#etag, "Kvd-Delta": "true" };
+    const reply = await this.#list(null, { headers, waitMs: POLL_MS });
+    if (reply.status === 304) return false;
+    const base = reply.headers["kvd-delta-of"];
+    if (base !== pageHash(this.#etag)) return this.#replace(base === undefined ? reply : await this.#list());
+    this.#records = applyDifference(this.#records, reply.documents);
+    this.#etag = reply.headers.etag;
+    return reply.documents.length > 0;
+  }
+
+  /** @param {Reply} first The first page of a listing. */
+  async #replace(first) {
+    let all = first.documents.map(recordOf);
+    for (let page = first; page.headers["kvd-cursor"];) {
+      page = await this.#list(page.headers["kvd-cursor"]);
+      all = all.concat(page.documents.map(recordOf));
+    }
+    // A node of 0.4.0 does not send the header.
+    const isStale = this.#query.read === "local"
+      && (first.headers["kvd-achieved"] !== "local" || all.some(record => record.stale));
+    const hasChanged = isStale !== this.#isStale || all.length !== this.#records?.size
+      || all.some(record => record.revision !== this.#records?.get(record.key)?.revision);
+    this.#records = new Map(all.map(record => [record.key, record]));
+    this.#isStale = isStale;
+    this.#isLarge = first.headers["kvd-cursor"] !== undefined;
+    this.#etag = isStale || this.#isLarge ? undefined : first.headers.etag;
+    this.#query.read = "quorum";
+    return hasChanged;
+  }
+
+  /** @param {string | null} cursor @param {RequestOptions} options */
+  #list(cursor = null, options = {}) {
+    return this.#nodes.request("GET", "keys", { ...this.#query, cursor }, { ...options, signal: this.#signal });
+  }
+}
+
+/**
+ * Changes the records, and returns them in the byte order of their keys.
+ * @param {Map<string, KvdRecord>} records @param {Reply["documents"]} lines
+ */
+function applyDifference(records, lines) {
+  let hasNewKey = false;
+  for (const line of lines) {
+    const key = keyText(bytesOf(line.key));
+    hasNewKey ||= !records.has(key);
+    if (line.schema === DELETED) records.delete(key);
+    else records.set(key, recordOf(line));
+  }
+  if (!hasNewKey) return records;
+  // Strings compare by UTF-16, so each byte needs a character of its own.
+  const bytewise = (key = "") => /[^ -~]/.test(key) ? prefixBytes(key).toString("latin1") : key;
+  const entries = [...records].map(entry => ({ entry, order: bytewise(entry[0]) }));
+  return new Map(entries.sort((a, b) => a.order < b.order ? -1 : 1).map(({ entry }) => entry));
+}
 
 /** A holder counts from before it sends, and stops a third early, so its time ends before the cluster's. */
 class Deadline {
@@ -421,6 +488,7 @@ class Holder {
   }
 
   async grant() {
+    this.#deadline = this.#beginRenewal();
     return this.#keep("leases/", await this.#newLease({ signal: this.#signal }), Infinity);
   }
 
@@ -431,11 +499,15 @@ class Holder {
       : Math.min(usualMs, Math.max(0, until - performance.now() - pollMs) + OVERTIME_MS - HURRIED_MS);
     const query = { key: this.#key, ttl: duration(this.#ttlMs) };
     let isUnknown = false;
-    for (let pollMs = 0; ; pollMs = Math.max(0, Math.min(POLL_MS, until - performance.now()))) {
+    // The id keeps the place in the queue, whichever connection and node the next request takes.
+    const headers = { "Kvd-Waiter": String(randomBytes(8).readBigUInt64BE()) };
+    for (let mostMs = FIRST_POLL_MS; ; mostMs = POLL_MS) {
+      const pollMs = Math.max(0, Math.min(mostMs, until - performance.now()));
       try {
+        this.#deadline = this.#beginRenewal();
         // After a lost response, the lock of that attempt blocks the next until its time to live ends.
         const options = { body: valueBytes(hostname()), waitMs: pollMs, timeoutMs: timeoutAfter(pollMs), signal };
-        const reply = await this.#nodes.request("POST", "locks/", query, { ...options, undo: this.#giveBack });
+        const reply = await this.#nodes.request("POST", "locks/", query, { ...options, headers, undo: this.#giveBack });
         const [{ lease, fence }] = reply.documents;
         const { check } = new KvdRecord(keyText(this.#key), options.body, revisionOf(reply));
         return { ...await this.#keep("locks/", lease, timeoutAfter()), fence: BigInt(fence), check };
@@ -443,10 +515,8 @@ class Holder {
         if (!(error instanceof KvdError) || error === signal?.reason) throw error;
         isUnknown ||= error.outcome === "unknown";
         if (isUnknown) error.outcome = "unknown";
-        if (error.code === "condition_failed") {
-          const timing = { timeoutMs: timeoutAfter(), signal };
-          const record = await get(this.#nodes.request, this.#key, timing).catch(() => null);
-          if (record?.lease === null) throw new KvdError("condition_failed", NOT_A_LOCK, 412, "not_applied");
+        if (error.code === "condition_failed" && error.message.includes(NOT_A_LOCK)) {
+          throw new KvdError(error.code, `${NOT_A_LOCK}: use another key, or delete the record`, 412, "not_applied");
         }
         if (!(hasStatus(error, TRANSIENT) || isConflict(error)) || performance.now() >= until) throw error;
       }
@@ -504,7 +574,7 @@ class Holder {
   }
 
   /**
-   * Renews a lease once, and then in the background until it is lost.
+   * Renews a lease in the background until it is lost. The deadline counts from before the request that granted it.
    * @param {string} path @param {string} id @param {number} firstTimeoutMs
    */
   async #keep(path, id, firstTimeoutMs) {
@@ -517,11 +587,13 @@ class Holder {
       if (!lost.signal.aborted) this.#deadline = deadline;
     };
     try {
-      // The request may have waited, so only a renewal tells from when the time to live counts. If the answer was
-      // read too late, the work would miss the event "abort".
-      await renew(firstTimeoutMs, this.#signal);
-      if (this.#deadline.leftMs <= LOOK_MS) await renew(firstTimeoutMs, this.#signal);
-      if (this.#deadline.leftMs <= LOOK_MS) throw new KvdError("deadline_exceeded", "renewals take too long for ttlMs");
+      this.#signal?.throwIfAborted();
+      // After a wait of a tenth of the time to live, only a renewal tells how much is left. If its answer was read too
+      // late, the work would miss the event "abort".
+      for (let count = 0; this.#deadline.leftMs <= (count ? LOOK_MS : this.#ttlMs * (2 / 3 - 1 / 10)); count++) {
+        if (count === 2) throw new KvdError("deadline_exceeded", "renewals take too long for ttlMs");
+        await renew(firstTimeoutMs, this.#signal);
+      }
     } catch (error) {
       // The grant was applied, and the release may fail.
       if (error instanceof KvdError) error.outcome = "unknown";
@@ -728,7 +800,8 @@ class Nodes {
     const failures = new Failures(this.#endpoints.length, this.#setupAdvice);
     const isRenewal = method === "PUT" && ["leases/", "locks/"].includes(path);
     let patienceMs = 0;
-    for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 500)) {
+    let isOverloaded = false;
+    for (let pauseMs = 20; ;) {
       const [node, now] = [this.#node, performance.now()];
       const waitLeftMs = Math.max(0, waitUntil - now);
       // The node answers by its own timeout. The margin of a quarter lets that answer arrive.
@@ -758,7 +831,8 @@ class Nodes {
         if (isRenewal && failure.code === "unreachable" && performance.now() - now > limitMs) patienceMs = HANDSHAKE_MS;
         const mayPass = hasStatus(error, TRANSIENT) || (error.code === "http_error" && failures.attempts.includes(0));
         // An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
-        const isRefused = error.code === "overloaded" && isWrite(method, path) && !failures.isUnknown;
+        isOverloaded = error.code === "overloaded";
+        const isRefused = isOverloaded && isWrite(method, path) && !failures.isUnknown;
         const neededMs = isRefused ? Math.min(timeoutMs / 2, 2500) : Math.min(timeoutMs / 10, 1000);
         if (!mayPass || performance.now() + pauseMs >= deadline - neededMs) {
           const isVerdict = VERDICTS.includes(error.code) && "Idempotency-Key" in headers;
@@ -770,6 +844,8 @@ class Nodes {
       const watches = method === "GET" && waitMs !== undefined ? waitingWatches : 0;
       const spreadMs = Math.min(watches * WATCH_GAP_MS, POLL_MS, (deadline - performance.now()) / 2);
       await sleep(pauseMs / 2 + Math.random() * (Math.max(pauseMs, spreadMs) - pauseMs / 2), signal, isDetached);
+      // A fleet of watches must not add to the overload of the nodes.
+      pauseMs = watches > 0 && isOverloaded ? Math.min(4 * pauseMs, 4000) : Math.min(2 * pauseMs, 500);
     }
   };
 
@@ -926,7 +1002,8 @@ class Endpoint {
         forget = onAbort(signal, () => reject(new Error("aborted")));
       });
     } catch (error) {
-      if (signal?.aborted && watchdog.isOpen && onLate) await abandon(request, waitMs > 0, response.then(onLate));
+      const waitsLong = waitMs > FIRST_POLL_MS;
+      if (signal?.aborted && watchdog.isOpen && onLate) await abandon(request, waitsLong, response.then(onLate));
       else watchdog.abort("aborted");
       const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
       const text = `${new URL(this.#url).host}: ${message.trim() || code}`;
@@ -1426,7 +1503,7 @@ function answerOf(route, request, response) {
   const { status, headers } = response;
   const documents = route === "GET keys/" && status === 200 ? [] : documentsOf(response);
   const reply = { ...response, documents };
-  if (status === 200 && isSuccess(route, request.lines ?? 1, reply)) return reply;
+  if (status === 200 && isSuccess(route, request, reply)) return reply;
   const known = pageHash(request.headers?.["If-None-Match"]);
   if (status === 304 && known && known === pageHash(headers.etag)) return reply;
   const [failure] = documents;
@@ -1444,16 +1521,19 @@ function answerOf(route, request, response) {
 
 /**
  * Whether the reply has all that kvd sends with a success of this route.
- * @param {string} route @param {number} lines @param {Reply} reply
+ * @param {string} route @param {RequestOptions} request @param {Reply} reply
  */
-function isSuccess(route, lines, reply) {
+function isSuccess(route, request, reply) {
   const { headers, documents } = reply;
   const mediaType = headers["content-type"]?.split(";")[0];
   if (["GET keys/", "PUT keys/", "POST locks/"].includes(route) && !revisionOf(reply)) return false;
   if (route === "GET keys/") return "kvd-achieved" in headers && mediaType === "application/octet-stream";
   if (documents.length === 0 && mediaType !== "application/x-ndjson") return false;
-  if (documents.some(document => document?.schema !== (SCHEMAS.get(route) ?? "kvd.write/1"))) return false;
-  return route === "GET keys" ? pageHash(headers.etag) !== undefined : documents.length === lines;
+  const isDifference = "kvd-delta-of" in headers;
+  if (isDifference && !request.headers?.["Kvd-Delta"]) return false;
+  const schemas = [SCHEMAS.get(route) ?? "kvd.write/1", ...isDifference ? [DELETED] : []];
+  if (documents.some(document => !schemas.includes(document?.schema))) return false;
+  return route === "GET keys" ? pageHash(headers.etag) !== undefined : documents.length === (request.lines ?? 1);
 }
 
 /**

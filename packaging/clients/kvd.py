@@ -45,6 +45,8 @@ _FIELDS = {"put": ("value", "ttl", "lease"), "add": ("value", "min", "max", "ttl
 _COMMON_FIELDS = ("op", "key", "if_absent", "if_present", "if_version", "print_old")
 # A node that hangs delays a watch or a lock for this many seconds, plus the time of one attempt.
 _POLL_SECONDS = 10.0
+# The first wait for a lock. Its end reveals a record that is not a lock, and a cancelled caller can await it.
+_FIRST_POLL_SECONDS = 0.2
 # After a failure, the watches of a process return about so far apart. Their handshakes would delay the renewals.
 _WATCH_GAP_SECONDS = 0.05
 # How long a request may take beyond the end of a lock's wait.
@@ -68,13 +70,14 @@ _UUID_SECONDS = 3600.0
 # The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1".
 _SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": "kvd.lease/1",
             "POST locks/": "kvd.lease/1"}
+_DELETED = "kvd.deleted/1"
 _HEAD_BYTES = 1 << 20
 _REPLY_BYTES = 1 << 28
 # Hexadecimal digits that may be a secret in the wrong place. Those within a longer name, as in user/HASH, are not.
 _SECRET = re.compile(r"(?<![\w/.{}-])(?=\d*[a-f])([0-9a-f]{4})[0-9a-f]{28,}", re.IGNORECASE)
 _KEY_BYTES = 4096
 _KEYS_PER_GET = 1000
-_NOT_A_LOCK = "the key has a record that is not a lock: use another key, or delete the record"
+_NOT_A_LOCK = "the key has a record that is not a lock"
 _TOKEN_FILE_BYTES = 64 << 10
 _ALPN = "kvd-http/1"
 _PORTS = "A URL needs the port of the HTTP API, usually 7402. For port 7400, pass the connection string instead"
@@ -335,7 +338,7 @@ class AsyncClient:
         headers = {**(condition or {}), "Idempotency-Key": self._nodes.ids.new(self._nodes.timeout)}
         return await self._nodes.request(method, path, query, headers=headers, body=body, lines=lines)
 
-    def _scan(self, prefix: bytes, stale_ok: bool, scope: _Scope | None = None) -> _Pager[Record]:
+    def _scan(self, prefix: bytes, stale_ok: bool) -> _Pager[Record]:
         cursor: str | None = ""
 
         async def next_page() -> list[Record] | None:
@@ -343,7 +346,7 @@ class AsyncClient:
             if cursor is None:
                 return None
             query = {"prefix": prefix, "read": _read(stale_ok), "cursor": cursor or None}
-            reply = await self._nodes.request("GET", "keys", query, scope=scope)
+            reply = await self._nodes.request("GET", "keys", query)
             cursor = reply.headers.get("kvd-cursor")
             return [_record_of(line) for line in reply.documents]
 
@@ -469,18 +472,23 @@ class _Watch:
         if self._etag is None and self._last is not None:
             # A node can wait for only one page. So a larger prefix is polled, and so is a stale one.
             await nodes.runtime.sleep(1, self._closing)
-        known, wait = ({}, None) if self._etag is None else ({"If-None-Match": self._etag}, _POLL_SECONDS)
+        known = {} if self._etag is None else {"If-None-Match": self._etag, "Kvd-Delta": "true"}
+        wait = _POLL_SECONDS if known else None
         reply = await nodes.request("GET", "keys", query, headers=known, wait=wait, scope=self._closing)
         if reply.status == 304:
             return None
-        self._etag = None
-        records = Records()
-        if "kvd-cursor" in reply.headers:
-            next_page = self._client._scan(self._prefix, stale_ok, self._closing)
-            while (page := await next_page()) is not None:
-                records.update({record.key: record for record in page})
-        else:
-            records.update({record.key: record for record in map(_record_of, reply.documents)})
+        base, self._etag = self._etag, None
+        if base and self._last and "kvd-delta-of" in reply.headers:
+            if reply.headers["kvd-delta-of"] == _page_hash(base):
+                self._etag = reply.headers["etag"]
+                return _with_difference(self._last[0], reply.documents)
+            reply = await nodes.request("GET", "keys", query, scope=self._closing)
+        records, page = Records(), reply
+        while True:
+            records.update({record.key: record for record in map(_record_of, page.documents)})
+            if (cursor := page.headers.get("kvd-cursor")) is None:
+                break
+            page = await nodes.request("GET", "keys", {**query, "cursor": cursor}, scope=self._closing)
         if stale_ok:
             # A node of 0.4.0 does not send the header.
             is_current = reply.headers.get("kvd-achieved") == "local"
@@ -488,6 +496,21 @@ class _Watch:
         if not (records.stale or "kvd-cursor" in reply.headers):
             self._etag = reply.headers["etag"]
         return records
+
+
+def _with_difference(base: Mapping[str, Record], lines: Iterable[Mapping[str, Any]]) -> Records:
+    """Returns a new copy, in the byte order of its keys."""
+    records, has_new_key = Records(base), False
+    for line in lines:
+        key = _bytes(line["key"]).decode(errors="surrogateescape")
+        if line["schema"] == _DELETED:
+            records.pop(key, None)
+        else:
+            has_new_key = has_new_key or key not in records
+            records[key] = _record_of(line)
+    if has_new_key:
+        return Records(sorted(records.items(), key=lambda item: item[0].encode("utf-8", "surrogateescape")))
+    return records
 
 
 class _Deadline:
@@ -607,19 +630,24 @@ class AsyncLease(_Held):
     _renewal_path = "leases/"
 
     async def _grant(self) -> AsyncLease:
-        await self._begin(await self._new_lease(None, self._closing), self._nodes.timeout)
+        deadline = self._begin_renewal()
+        await self._begin(await self._new_lease(None, self._closing), deadline, self._nodes.timeout)
         return self
 
-    async def _begin(self, lease: str, timeout: float) -> None:
+    async def _begin(self, lease: str, deadline: float, timeout: float) -> None:
+        """`deadline` counts from before the request that has granted the lease."""
         self.id = self._lease = lease
         if self._released.is_cancelled:
             self._released = _Scope()
             self._deadline = _Deadline()
         self.lost = self._nodes.runtime.lost(self._deadline)
         try:
-            # The request may have waited, so only a renewal tells from when the time to live counts.
-            self._deadline.move(self._begin_renewal())
-            await self._renew(self._renewal_path, min(timeout, self._ttl * 2 / 5), self._closing)
+            self._closing.check()
+            if _boot_time() - self._renewal_began > self._ttl / 10:
+                # After a long wait, only a renewal tells how much time is left.
+                deadline = self._begin_renewal()
+                await self._renew(self._renewal_path, min(timeout, self._ttl * 2 / 5), self._closing)
+            self._deadline.move(deadline)
         except BaseException as error:
             if isinstance(error, KvdError):
                 # The grant was applied, and the release may fail.
@@ -662,31 +690,29 @@ class AsyncLock(AsyncLease):
             rest = max(0, until - time.monotonic() - poll) + _OVERTIME_SECONDS - _HURRIED_SECONDS
             return min(self._nodes.timeout, rest) if wait > 0 else self._nodes.timeout
 
-        poll = 0.0
+        # The id keeps the place in the queue, whichever connection and node the next request takes.
+        waiter = {"Kvd-Waiter": str(int.from_bytes(os.urandom(8), "big"))}
+        poll = max(0, min(_FIRST_POLL_SECONDS, wait))
         is_unknown = False
         while True:
             try:
+                deadline = self._begin_renewal()
                 # After a lost response, the lock of that attempt blocks the next until its time to live ends.
                 reply = await self._nodes.request("POST", "locks/", query, body=holder, wait=poll, undo=self._give_back,
-                                                  timeout=timeout_after(poll), scope=self._closing)
+                                                  headers=waiter, timeout=timeout_after(poll), scope=self._closing)
                 self.fence = int(reply.documents[0]["fence"])
                 self.check = _record(self._name, holder, reply.revision, None).check
-                await self._begin(reply.documents[0]["lease"], timeout_after(0))
+                await self._begin(reply.documents[0]["lease"], deadline, timeout_after(0))
                 return self
             except KvdError as error:
                 is_unknown = is_unknown or error.outcome == "unknown"
-                if error.code == "condition_failed" and await self._has_plain_record(timeout_after(0)):
-                    raise KvdError(error.code, _NOT_A_LOCK, error.status, "not_applied") from None
+                if error.code == "condition_failed" and _NOT_A_LOCK in str(error):
+                    message = f"{_NOT_A_LOCK}: use another key, or delete the record"
+                    raise KvdError(error.code, message, error.status, "not_applied") from None
                 if not (error.status in _TRANSIENT or _is_conflict(error)) or time.monotonic() >= until:
                     error.outcome = "unknown" if is_unknown else error.outcome
                     raise
             poll = max(0, min(_POLL_SECONDS, until - time.monotonic()))
-
-    async def _has_plain_record(self, timeout: float) -> bool:
-        with contextlib.suppress(KvdError):
-            record = await self._client._get(self._name, timeout, self._closing)
-            return record is not None and record.lease is None
-        return False
 
 
 class AsyncRegistration(_Held):
@@ -1186,7 +1212,8 @@ class _Nodes:
             spread = min(watches * _WATCH_GAP_SECONDS, _POLL_SECONDS, (deadline - time.monotonic()) / 2)
             # After a cancellation, the next attempt raises it with the right outcome.
             await self.runtime.sleep(random.uniform(pause / 2, max(pause, spread)), scope)
-            pause = min(2 * pause, 0.5)
+            # A fleet of watches must not add to the overload of the nodes.
+            pause = min(4 * pause, 4) if watches and error.code == "overloaded" else min(2 * pause, 0.5)
 
     async def _connect(self, node: int, limit: float, scope: _Scope) -> _Connection:
         """Each step has the whole limit, so that a slow one does not fail the next."""
@@ -1214,9 +1241,10 @@ class _Nodes:
         sent = time.monotonic(), time.time()
         reader = _ReplyReader(connection, limit * 1.25)
         is_handed_on = False
+        waits_long = (wait or 0) > _FIRST_POLL_SECONDS
 
         def abort_soon() -> None:
-            if wait:
+            if waits_long:
                 connection.end_sending()
             self.runtime.call_later(_HURRIED_SECONDS, connection.abort)
 
@@ -1237,7 +1265,7 @@ class _Nodes:
             if request.undo is not None and not is_handed_on and not isinstance(cause, (KvdError, GeneratorExit)):
                 is_handed_on = True
                 # This ends the node's wait, and the node still answers. A proxy may drop that answer, though.
-                if wait:
+                if waits_long:
                     connection.end_sending()
                 await self.clean_up(lambda own: self._undo_late(request, connection, reader, own))
             raise
@@ -1255,7 +1283,7 @@ class _Nodes:
     async def _undo_late(self, request: _Request, connection: _Connection, reader: _ReplyReader, scope: _Scope) -> None:
         with contextlib.suppress(OSError, ValueError, KvdError):
             with contextlib.closing(connection), scope.aborting(connection.abort):
-                reply, _ = await reader.read(wait=0)
+                reply, _ = await reader.read(_FIRST_POLL_SECONDS)
             answer = _answer(request, reply)
             if request.undo is not None and isinstance(answer, _Reply):
                 await request.undo(answer, scope)
@@ -2140,7 +2168,10 @@ def _documents(request: _Request, reply: _Reply) -> list[Any]:
         marks = ["kvd-achieved" in reply.headers, media_type == "application/octet-stream"]
     else:
         documents = [json.loads(line) for line in reply.body.splitlines()]
-        marks = [document["schema"] == _SCHEMAS.get(route, "kvd.write/1") for document in documents]
+        is_difference = "kvd-delta-of" in reply.headers
+        schemas = [_SCHEMAS.get(route, "kvd.write/1"), *([_DELETED] if is_difference else [])]
+        marks = [document["schema"] in schemas for document in documents]
+        marks.append(not is_difference or "Kvd-Delta" in request.headers)
         marks.append(bool(documents) or media_type == "application/x-ndjson")
         if route == "GET keys":
             marks.append(bool(_page_hash(reply.headers["etag"])))

@@ -1,11 +1,13 @@
 // Runs the calls of drivers.py: one in each line of the input, with a line of output for each.
 
+import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { inspect } from "node:util";
 import { Client, KvdError } from "../../../packaging/clients/kvd.mjs";
 
 const clients = new Map();
 const open = new Map();
+const copies = [];
 const texts = result => Array.isArray(result) ? result.map(texts) : result?.text ?? result;
 
 function hold(key, acquire) {
@@ -24,7 +26,7 @@ async function call(urls, timeout, method, key, ...rest) {
   if (urls) clients.set(`${urls} ${timeout}`, kv);
   const ttlMs = rest[0] * 1000;
   switch (method) {
-    case "lock": return hold(key, work => kv.lock(key, work, { ttlMs, waitMs: 0 }));
+    case "lock": return hold(key, work => kv.lock(key, work, { ttlMs, waitMs: (rest[1] ?? 0) * 1000 }));
     case "grant": return hold(key, work => kv.grant(key, work, { ttlMs }));
     case "register": return hold(key, work => kv.register(key, "v", work, { ttlMs }));
     case "is_lost": return open.get(key).held.lost.aborted;
@@ -35,9 +37,17 @@ async function call(urls, timeout, method, key, ...rest) {
       for await (const record of kv.scan(key)) records.push(record);
       return records;
     }
-    case "watch":
+    case "watch": {
       if (!open.has(key)) open.set(key, kv.watch(key));
-      return [...(await open.get(key).next()).value.values()];
+      const { value: copy } = await open.get(key).next();
+      const result = texts([...copy.values()]);
+      // A caller may change its copy, and the watch must not.
+      assert(copies.every(earlier => earlier.size === 0));
+      copy.forEach(record => record.value.fill(0));
+      copy.clear();
+      copies.push(copy);
+      return result;
+    }
     default: return kv[method.replace(/_(.)/g, (_, letter) => letter.toUpperCase())](key, ...rest);
   }
 }

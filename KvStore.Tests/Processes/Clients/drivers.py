@@ -25,6 +25,7 @@ class Blocking:
     def __init__(self) -> None:
         self._client = functools.cache(lambda urls, timeout: self.kind(cluster_of(urls), timeout=timeout))
         self._open: dict[str, Any] = {}
+        self._copies: dict[str, list[Any]] = {}
 
     def set_environment(self, variables: dict[str, str]) -> None:
         os.environ.update(variables)
@@ -36,7 +37,8 @@ class Blocking:
     def call(self, urls: Any, timeout: float, method: str, key: Any, *rest: Any) -> Any:
         kv = self._client(urls, timeout)
         if method in ("lock", "grant", "register"):
-            options: Any = {"lock": {"wait": 0}, "grant": {}, "register": {"value": "v"}}[method]
+            wait = rest[1] if len(rest) > 1 else 0
+            options: Any = {"lock": {"wait": wait}, "grant": {}, "register": {"value": "v"}}[method]
             self._open[key] = self._run(lambda: getattr(kv, method)(key, ttl=rest[0], **options))
             return True
         if method == "is_lost":
@@ -50,7 +52,13 @@ class Blocking:
             return texts(list(iter(lambda: self._next(records), None)))
         if method == "watch":
             watch = self._open.setdefault(key, self._run(lambda: kv.watch(key)))
-            return texts(list(self._next(watch).values()))
+            copy = self._next(watch)
+            result = texts(list(copy.values()))
+            # A caller may change its copy, and the watch must not.
+            assert not any(self._copies.setdefault(key, []))
+            copy.clear()
+            self._copies[key].append(copy)
+            return result
         return texts(self._run(lambda: getattr(kv, method)(key, *rest)))
 
     def _run(self, call: Any) -> Any:

@@ -144,7 +144,7 @@ async function cancellation() {
     let isWaiting = false;
     let refused;
     const relay = await startRelay(async part => {
-      isWaiting ||= /wait=[1-9]/.test(part);
+      isWaiting ||= /wait=\d{4}/.test(part);
       if (!part.includes("kvd.lease/1")) return;
       stop.abort();
       await refused;

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import itertools
 import os
+import re
 import shutil
 import signal
 import socket
@@ -201,7 +202,7 @@ async def cancel_before_late_answer(has_waited: bool) -> None:
     relay.on_answer = lambda data: b"kvd.lease/1" in data and (is_granted.set(), may_answer.wait())
     if has_waited:
         first = kv.lock(key)
-        relay.on_request = lambda data: b"wait=" in data and b"wait=0" not in data and first.release()
+        relay.on_request = lambda data: re.search(rb"wait=\d{4}", data) and first.release()
     task = asyncio.create_task(use(AsyncClient(relay.urls, timeout=60)))
     await asyncio.to_thread(is_granted.wait)
     task.cancel()

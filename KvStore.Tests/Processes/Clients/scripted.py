@@ -1,0 +1,192 @@
+"""Plays a node for a client, and checks each request. The argument is a class of drivers.py."""
+
+import base64
+import http.server
+import json
+import queue
+import sys
+import threading
+import time
+import urllib.parse
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, Optional
+
+import drivers
+
+GRANT = {"schema": "kvd.lease/1", "lease": "0123456789abcdef", "fence": "1"}
+
+
+class Request(http.server.BaseHTTPRequestHandler):
+    def serve(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.query = dict(urllib.parse.parse_qsl(self.path.partition("?")[2]))
+        self._answered = threading.Event()
+        requests.put(self)
+        self._answered.wait()
+
+    do_GET = do_POST = do_PUT = do_DELETE = serve
+
+    def answer(self, lines: list[Any], status: int = 200, **headers: str) -> None:
+        body = "".join(json.dumps(line) + "\n" for line in lines).encode()
+        self.send_response_only(status)
+        for name, value in {"content_type": "application/x-ndjson", "content_length": len(body), **headers}.items():
+            self.send_header(name.replace("_", "-"), str(value))
+        self.end_headers()
+        self.wfile.write(body)
+        self._answered.set()
+
+    def refuse(self, status: int, code: str, message: str = "") -> None:
+        self.answer([{"schema": "kvd.error/1", "error": code, "message": message, "outcome": None}], status)
+
+
+def call(*words: Any) -> "Future[Any]":
+    return calls.submit(driver.call, f"http://127.0.0.1:{server.server_port}", 180, *words)
+
+
+def expect(route: str) -> Request:
+    request = requests.get(timeout=60)
+    assert request.requestline.startswith(route + "?"), request.requestline
+    return request
+
+
+def listing(known: Optional[str] = None, cursor: Optional[str] = None) -> Request:
+    request = expect("GET /v1/keys")
+    assert (request.headers["If-None-Match"], request.headers["Kvd-Delta"]) == (known, known and "true")
+    assert ("wait" in request.query, request.query.get("cursor")) == (known is not None, cursor)
+    assert request.query["limit"] == "10000"
+    return request
+
+
+def bare(version: int) -> str:
+    return f"{version:032x}"
+
+
+def tag(version: int) -> str:
+    return f'"{bare(version)}"'
+
+
+def deleted(key: bytes) -> dict[str, Any]:
+    return {"schema": "kvd.deleted/1", "ok": True, "key": {"base64": base64.b64encode(key).decode()}}
+
+
+def line(key: bytes, value: str) -> dict[str, Any]:
+    return {**deleted(key), "schema": "kvd.scan/1", "value": {"utf8": value}, "revision": value, "achieved": "quorum"}
+
+
+def begin_watch(name: str, etag: str = tag(1)) -> "Future[Any]":
+    """Returns the update after the first."""
+    first = call("watch", name)
+    listing().answer([line(b"b", "b"), line(b"d", "d")], etag=etag)
+    assert first.result() == ["b", "d"]
+    return call("watch", name)
+
+
+def check_differences(form: str) -> None:
+    """`form` is what a proxy makes of a tag. An empty difference yields nothing, but the next wait has its tag."""
+    steps: list[tuple[list[Any], Optional[list[str]]]] = [
+        ([line(b"b", "b2")], ["b2", "d"]),
+        ([], None),
+        ([line(b"a", "a"), deleted(b"b"), line(b"c", "c")], ["a", "c", "d"]),
+        ([deleted(b"a"), deleted(b"c"), deleted(b"d")], []),
+        # Neither code points nor UTF-16 have the order of these bytes.
+        ([line("\u00e9".encode(), "c3"), line("\U0001f600".encode(), "f0")], ["c3", "f0"]),
+        ([line(b"\x80", "80"), line("\uff21".encode(), "ef"), line(b"\xff", "ff")], ["80", "c3", "ef", "f0", "ff"]),
+        ([deleted(b"\x80")], ["c3", "ef", "f0", "ff"]),
+    ]
+    update: Optional[Future[Any]] = begin_watch(form, form % bare(1))
+    for base, (lines, expected) in enumerate(steps, 1):
+        update = update or call("watch", form)
+        listing(form % bare(base)).answer(lines, etag=form % bare(base + 1), kvd_delta_of=bare(base))
+        if expected is not None:
+            assert update.result() == expected, update.result()
+            update = None
+
+
+def check_whole_pages() -> None:
+    update = begin_watch("old node")
+    listing(tag(1)).answer([], 304, etag=tag(1))
+    listing(tag(1)).answer([line(b"c", "c")], etag=tag(2))
+    assert update.result() == ["c"]
+
+    update = begin_watch("other base")
+    listing(tag(1)).answer([line(b"c", "c")], etag=tag(2), kvd_delta_of=bare(9))
+    listing().answer([line(b"a", "a"), line(b"c", "c")], etag=tag(2))
+    assert update.result() == ["a", "c"]
+
+    update = begin_watch("large")
+    listing(tag(1)).answer([line(b"a", "a")], etag=tag(2), kvd_cursor="next")
+    listing(cursor="next").answer([line(b"z", "z")], etag=tag(3))
+    assert update.result() == ["a", "z"]
+    update = call("watch", "large")
+    listing().answer([line(b"a", "a")], etag=tag(4))
+    assert update.result() == ["a"]
+
+
+def check_misplaced_differences() -> None:
+    """A cache serves a difference to a scan, or a proxy drops the header of one."""
+    scan = call("scan", "cached")
+    expect("GET /v1/keys").answer([], etag=tag(2), kvd_delta_of=bare(1))
+    update = begin_watch("dropped")
+    listing(tag(1)).answer([deleted(b"b")], etag=tag(2))
+    assert all(str(each.exception()).startswith("http_error") for each in (scan, update))
+
+
+def check_overload() -> None:
+    """The pauses after other failures add up to less. A busy machine only prolongs them."""
+    update, began = begin_watch("overload"), time.monotonic()
+    for _ in range(4):
+        listing(tag(1)).refuse(429, "overloaded")
+    listing(tag(1)).answer([deleted(b"b")], etag=tag(2), kvd_delta_of=bare(1))
+    assert update.result() == ["d"] and time.monotonic() - began > 0.8
+
+
+def acquire(key: str, refusals: int) -> tuple[str, str]:
+    """Returns the id of the waiter, and the wait of its first request."""
+    locked, waiters, waits = call("lock", key, 3600, 600), set(), []
+    for left in range(refusals, -1, -1):
+        request = expect("POST /v1/locks/")
+        waiters.add(request.headers["Kvd-Waiter"])
+        waits.append(request.query["wait"])
+        if left:
+            request.refuse(412, "condition_failed", "the lock is held")
+        else:
+            request.answer([GRANT], etag='"1"')
+    [waiter] = waiters
+    assert locked.result(60) is True and call("is_lost", key).result() is False and 0 <= int(waiter) < 2**64
+    return waiter, waits[0]
+
+
+def check_locks() -> None:
+    first_waits = dict([acquire("free", refusals=0), acquire("held", refusals=2)])
+    assert len(first_waits) == 2 and set(first_waits.values()) != {"0ms"}
+
+    granted = call("grant", "lease", 3600)
+    expect("POST /v1/leases/").answer([GRANT])
+    assert granted.result(60) is True
+
+    locked = call("lock", "plain", 3600, 600)
+    expect("POST /v1/locks/").refuse(412, "condition_failed", "the key has a record that is not a lock")
+    assert str(locked.exception(60)).endswith("not a lock: use another key, or delete the record")
+
+
+def check_late_grant() -> None:
+    """After a tenth of its time to live, a lock counts only if a renewal succeeds. Here none gets an answer."""
+    locked = call("lock", "late", 2)
+    request = expect("POST /v1/locks/")
+    time.sleep(0.25)
+    request.answer([GRANT], etag='"1"')
+    assert getattr(locked.exception(60), "outcome") == "unknown"
+
+
+requests: "queue.Queue[Request]" = queue.Queue()
+calls = ThreadPoolExecutor(1)
+driver = getattr(drivers, sys.argv[1])()
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+for form in '"%s"', 'W/"%s"', '"%s-gzip"':
+    check_differences(form)
+check_whole_pages()
+check_misplaced_differences()
+check_overload()
+check_locks()
+check_late_grant()
