@@ -38,7 +38,7 @@ public sealed record KvClientOptions
     /// <summary>
     /// An idle connection is pinged after this time. If nothing arrives for another third of it, at least a second, the connection is closed. While requests
     /// are in flight, it is pinged after 400 ms, or after a third of this time if that is less. If the reply takes longer than 200 ms, new requests prefer
-    /// other nodes. The usual round trip time of the connection is added to both limits. With only watches in flight, it is pinged after 3 s.
+    /// other nodes. The usual round trip time of the connection is added to both limits. With only watches in flight, it is pinged within 3 s.
     /// </summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromMilliseconds(Limits.PingAfterMs);
 

@@ -23,6 +23,7 @@ internal sealed class NodeConnection : IDisposable
     // Dialling takes at least two round trips. It may also have waited for a name server.
     private const int LongestGuessMs = 1000;
 
+    private readonly long _wallOffsetMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() - Deadline.NowMs;
     private readonly string _address;
     private readonly FrameConnection _connection;
     private readonly KvClientOptions _options;
@@ -129,6 +130,14 @@ internal sealed class NodeConnection : IDisposable
         return Math.Min(dueMs, PingDueMs(_pending.Count, _pending.Polls));
     }
 
+    /// <summary>
+    /// Idle watchers ping at whole seconds of the wall clock. A node then answers many in one wake-up, which costs more
+    /// than a ping.
+    /// </summary>
+    /// <param name="wallOffsetMs">How far the wall clock is ahead of the monotonic one.</param>
+    public static long PollPingDueMs(long heardMs, long wallOffsetMs) =>
+        heardMs + AskWhilePollingAfterMs - ((heardMs + wallOffsetMs) % 1000);
+
     public void Dispose() => Close("the client was closed");
 
     /// <summary>Closes the connection, and fails its pending requests.</summary>
@@ -148,8 +157,13 @@ internal sealed class NodeConnection : IDisposable
     }
 
     /// <summary>When to ping if nothing arrives until then, with so many requests in flight, of which so many are polls.</summary>
-    private long PingDueMs(int requests, int polls) => _connection.LastReceivedMs
-        + (requests == 0 ? _intervalMs : Math.Min(requests > polls ? AskAfterMs : AskWhilePollingAfterMs, _intervalMs / 3));
+    private long PingDueMs(int requests, int polls)
+    {
+        var heardMs = _connection.LastReceivedMs;
+        if (requests == 0) return heardMs + _intervalMs;
+        var dueMs = requests > polls ? heardMs + AskAfterMs : PollPingDueMs(heardMs, _wallOffsetMs);
+        return Math.Min(dueMs, heardMs + (_intervalMs / 3));
+    }
 
     private void CheckLiveness(long nowMs)
     {
