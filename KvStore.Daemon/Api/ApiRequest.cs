@@ -58,6 +58,9 @@ internal sealed class ApiRequest : IDisposable
     /// <summary>The key that an error names, if any.</summary>
     public byte[]? Subject { get; set; }
 
+    /// <summary>The ETags of If-None-Match.</summary>
+    public string[] KnownTags => field ??= Text(Parameters.IfNoneMatch) is { } tags ? EntityTag.TagsOf(tags) : [];
+
     /// <summary>Valid until the route has returned.</summary>
     public ReadOnlyMemory<byte> Body => _body.WrittenMemory;
 

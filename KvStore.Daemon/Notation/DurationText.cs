@@ -14,12 +14,12 @@ public static partial class DurationText
     /// <summary>Milliseconds; false for other text, for a part of a millisecond, and beyond a long.</summary>
     public static bool TryParse(string text, out long milliseconds)
     {
-        milliseconds = 0;
+        if (TryParseOneTerm(text, out milliseconds)) return true;
         if (Terms().Match(text) is not { Success: true, Groups: var terms }) return false;
         var sum = 0m;
         foreach (var (number, unit) in terms["number"].Captures.Zip(terms["unit"].Captures))
         {
-            if (MsOf(unit.Value) is not { } unitMs) return false;
+            if (MsOf(unit.ValueSpan) is not { } unitMs) return false;
             var termMs = decimal.Parse(number.ValueSpan, CultureInfo.InvariantCulture) * unitMs;
             if (termMs > long.MaxValue - sum) return false;
             sum += termMs;
@@ -41,7 +41,17 @@ public static partial class DurationText
         return "0ms";
     }
 
-    private static long? MsOf(string unit) => unit switch
+    /// <summary>Nearly every HTTP request has such a duration, and the regular expression is slow.</summary>
+    private static bool TryParseOneTerm(ReadOnlySpan<char> text, out long milliseconds)
+    {
+        milliseconds = 0;
+        var digits = text.IndexOfAnyExceptInRange('0', '9');
+        if (digits is < 1 or > 9 || MsOf(text[digits..]) is not { } unitMs) return false;
+        milliseconds = long.Parse(text[..digits], CultureInfo.InvariantCulture) * unitMs;
+        return true;
+    }
+
+    private static long? MsOf(ReadOnlySpan<char> unit) => unit switch
     {
         "ms" or "msec" => 1,
         "s" or "sec" or "secs" or "second" or "seconds" => 1_000,

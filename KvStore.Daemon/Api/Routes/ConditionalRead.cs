@@ -17,8 +17,6 @@ internal readonly record struct Reading(
 internal sealed class ConditionalRead(
     ApiRequest request, Func<ReadConsistency, ValueTask<Reading>> read, Func<ISharedQuery> share)
 {
-    private readonly string[] _known = request.Text(Parameters.IfNoneMatch) is { } field ? EntityTag.TagsOf(field) : [];
-
     /// <summary>A cheaper read, which comes first if the client may have the reading already.</summary>
     public Func<ReadConsistency, ValueTask<Reading>>? Peek { get; init; }
 
@@ -29,7 +27,7 @@ internal sealed class ConditionalRead(
             throw ApiErrors.Invalid("a request that waits reads with a quorum", "leave out the parameter read");
 
         // The request's own read reports a missing right.
-        var query = _known.Length > 0 && wait > TimeSpan.Zero ? share() : null;
+        var query = request.KnownTags.Length > 0 && wait > TimeSpan.Zero ? share() : null;
         var reading = query is not null && SharedReads.TryAuthorize(request, query.Id)
             ? await WaitAsync(query, (long)wait!.Value.TotalMilliseconds)
             : await ReadAsync(consistency ?? (wait is null ? ReadConsistency.Local : ReadConsistency.Quorum));
@@ -46,7 +44,7 @@ internal sealed class ConditionalRead(
         throw new KvException(KvError.ConditionFailed, $"the ETag is {tag}") { Advice = "read without If-Match" };
     }
 
-    private bool IsKnown(string tag) => EntityTag.IsIn(tag, _known);
+    private bool IsKnown(string tag) => EntityTag.IsIn(tag, request.KnownTags);
 
     private async ValueTask<Reading> ReadAsync(ReadConsistency consistency)
     {
@@ -61,7 +59,7 @@ internal sealed class ConditionalRead(
         var untilMs = request.Node.NowMs + waitMs;
         while (true)
         {
-            var wait = new WaitingRequest(request, _known, Math.Max(0, untilMs - request.Node.NowMs));
+            var wait = new WaitingRequest(request, Math.Max(0, untilMs - request.Node.NowMs));
             var (tag, response) = await request.Node.SharedReads.WaitAsync(wait, query);
             if (response is not null) return new Reading(tag, Render: _ => new(response));
             if (IsKnown(tag)) return new Reading(tag);

@@ -23,8 +23,7 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
 
     private Task<HttpResponse> For(ApiRequest request)
     {
-        if (history is null || request.Get(Parameters.Delta) != true) return Whole;
-        if (EntityTag.TagsOf(request.Text(Parameters.IfNoneMatch) ?? "") is not [var known]) return Whole;
+        if (history is null || request.Get(Parameters.Delta) != true || request.KnownTags is not [var known]) return Whole;
         if ((_byBase ??= []).TryGetValue(known, out var response)) return response;
         return _byBase[known] = history.Since(known) is { } changes ? RenderAsync(changes, known) : Whole;
     }

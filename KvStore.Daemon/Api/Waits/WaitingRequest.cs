@@ -6,8 +6,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Api.Waits;
 
 /// <summary>A wait with its request. The request resumes on its own event loop, so a slow client delays no other.</summary>
-internal sealed class WaitingRequest(ApiRequest request, string[] knownTags, long waitMs)
-    : Wait(knownTags, request.Node.NowMs, waitMs, (long)request.Calls.Timeout.TotalMilliseconds), IWorkItem
+internal sealed class WaitingRequest(ApiRequest request, long waitMs)
+    : Wait(request.KnownTags, request.Node.NowMs, waitMs, (long)request.Calls.Timeout.TotalMilliseconds), IWorkItem
 {
     private readonly TaskCompletionSource<(string, HttpResponse?)> _completion = new();
     private (string, HttpResponse?) _result;
