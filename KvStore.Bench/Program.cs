@@ -48,7 +48,7 @@ internal static class Program
         }
         catch (Exception error)
             when (error is ServerStartException or LoadFailedException or KvException or RpcException or RedisException
-                or HttpRequestException or FileNotFoundException or OperationCanceledException)
+                or FileNotFoundException or OperationCanceledException)
         {
             await Console.Error.WriteLineAsync(error.Message);
             return 1;

@@ -3,8 +3,11 @@ namespace KvStore.Bench.Coordination;
 /// <summary>The numbered clients of one target. They stay connected from one scenario to the next.</summary>
 internal sealed class ClientGroup(Target target, CancellationToken cancellation) : IAsyncDisposable
 {
-    /// <summary>How many clients connect, or watches begin, at a time.</summary>
+    /// <summary>How many keys are put at a time.</summary>
     private const int AtOnce = 64;
+
+    /// <summary>More handshakes or first copies at a time delay the pings and renewals of this process.</summary>
+    private const int StartsAtOnce = 8;
 
     private ICoordinationClient?[] _clients = [];
     private int _prefixes;
@@ -27,17 +30,15 @@ internal sealed class ClientGroup(Target target, CancellationToken cancellation)
         foreach (ICoordinationClient surplus in _clients.Skip(count).OfType<ICoordinationClient>())
             await surplus.DisposeAsync();
         Array.Resize(ref _clients, count);
-        await ForEachAsync(
-            count, async at => _clients[at] ??= await target.ConnectAsync(at, cancellation), cancellation);
+        await StartEachAsync(count, async at => _clients[at] ??= await target.ConnectAsync(at, cancellation));
     }
 
-    /// <summary>Replaces a client by a new one, whose first put opens its connection.</summary>
+    /// <summary>Replaces a client by a new one.</summary>
     public async Task ReconnectAsync(int number)
     {
         ICoordinationClient old = this[number];
         _clients[number] = await target.ConnectAsync(number, cancellation);
         await old.DisposeAsync();
-        await this[number].PutAsync("up", Deliveries.PlainValue);
     }
 
     /// <summary>Returns a prefix that has no keys yet.</summary>
@@ -52,7 +53,10 @@ internal sealed class ClientGroup(Target target, CancellationToken cancellation)
 
     /// <summary>Returns when so many jobs are established.</summary>
     public Task StartAsync(Jobs jobs, int count, Func<int, Job, Task> run) =>
-        ForEachAsync(count, number => jobs.StartAsync(job => run(number, job)), cancellation);
+        StartEachAsync(count, number => jobs.StartAsync(job => run(number, job)));
+
+    public Task StartEachAsync(int count, Func<int, Task> start) =>
+        LoadGenerator.FillAsync(count, StartsAtOnce, (_, number) => new ValueTask(start(number)), cancellation);
 
     public async ValueTask DisposeAsync() => await ResizeAsync(0);
 }

@@ -16,6 +16,7 @@ internal sealed class CoordinationCommand
 
     private readonly Option<int?> _rounds = CommonOptions.Count("--rounds", "alternated rounds (3; with --quick, 1)");
     private readonly Option<bool> _keep = CommonOptions.Keep();
+    private readonly Steps _steps = new();
 
     public static Command Create()
     {
@@ -50,14 +51,14 @@ internal sealed class CoordinationCommand
         else
         {
             foreach (string store in parts.Intersect(FleetRun.Parts).Any() ? Turns(arguments) : [])
-                await fleet.RunAsync(store, parts);
+                await fleet.RunAsync(store, parts, _steps);
             var run = new CoordinationRun(_common.Catalog(arguments), arguments.GetValue(_common.Stores)!, isQuick);
             foreach (string part in parts.Intersect(CoordinationRun.Parts))
                 await run.RunAsync(part, report, cancellation);
         }
         if (report.Compare().ToList() is [_, ..] rows)
             Console.WriteLine(GoalTable.Format(rows));
-        return 0;
+        return _steps.ExitCode;
     }
 
     private IEnumerable<string> Turns(ParseResult arguments)

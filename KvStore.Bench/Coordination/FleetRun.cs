@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvStore.Bench.Emulation;
 using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Processes;
@@ -14,17 +13,18 @@ internal sealed class FleetRun(StoreCatalog stores, FleetReport report, bool isQ
 
     public static string[] Parts => ["clients", "locks", "watch", "deploy", "growth", "idle", "renewals"];
 
-    public async Task RunAsync(string store, string[] parts)
+    public async Task RunAsync(string store, string[] parts, Steps steps)
     {
         await using ServerCluster cluster = await stores.CreateForFleetAsync(store, cancellation);
         await StartAsync(cluster);
         foreach (Target target in Target.AllOf(cluster))
         {
-            var clock = Stopwatch.StartNew();
             await using var clients = new ClientGroup(target, cancellation);
             foreach (Step step in StepsOf(clients).Where(step => parts.Contains(step.Part)))
-                report.Add(target.Name, await step.Measure(clients));
-            Console.WriteLine($"{target.Name} took {clock.Elapsed.TotalSeconds:0} s");
+            {
+                await steps.RunAsync(
+                    $"{target.Name}, {step.Part}", async () => report.Add(target.Name, await step.Measure(clients)));
+            }
         }
     }
 

@@ -27,7 +27,7 @@ internal sealed class HandoverScenario(int contenders, int holdMs, TimeSpan dura
         await clients.ResizeAsync(contenders);
         string key = clients.NewPrefix() + "lock";
 
-        // One turn of each opens its connections.
+        // One turn of each compiles the code, and grants the leases of etcd's clients.
         await ClientGroup.ForEachAsync(
             contenders, at => clients[at].WithLockAsync(key, static () => Task.CompletedTask), clients.Cancellation);
         _endMs = Monotonic.NowMs + duration.TotalMilliseconds;

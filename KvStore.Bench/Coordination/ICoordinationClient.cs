@@ -8,6 +8,9 @@ internal interface ICoordinationClient : IAsyncDisposable
 
     static TimeSpan RenewalPeriod => TimeSpan.FromSeconds(TtlSeconds / 5);
 
+    /// <summary>Opens its connections, so that no measurement includes their handshakes.</summary>
+    Task OpenAsync();
+
     /// <summary>A put that a majority has synced.</summary>
     Task PutAsync(string key, byte[] value);
 

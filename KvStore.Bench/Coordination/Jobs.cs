@@ -15,10 +15,13 @@ internal sealed record Job(Action OnReady, CancellationToken Stop)
 }
 
 /// <summary>Jobs that run until this is disposed. One that has failed throws then, and so fails the run.</summary>
-internal sealed class Jobs : IAsyncDisposable
+/// <param name="stop">Also stops them.</param>
+internal sealed class Jobs(CancellationToken stop = default) : IAsyncDisposable
 {
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
     private readonly ConcurrentQueue<Task> _running = new();
+
+    public CancellationToken Stop => _stop.Token;
 
     /// <summary>Returns when the job is established.</summary>
     public async Task StartAsync(Func<Job, Task> run)
@@ -31,8 +34,7 @@ internal sealed class Jobs : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (!_stop.IsCancellationRequested)
-            await _stop.CancelAsync();
+        await _stop.CancelAsync();
         await Task.WhenAll(_running);
         _stop.Dispose();
     }

@@ -29,10 +29,10 @@ internal sealed class RegistryScenario(ClientGroup clients, int members)
     public async Task<IReadOnlyList<Cost>> DeployAsync(int steps)
     {
         var deliveries = new Deliveries(steps, members - steps);
-        Jobs[] leaving = [.. Enumerable.Range(0, steps).Select(static _ => new Jobs())];
         await using var staying = new Jobs();
+        Jobs[] leaving = [.. Enumerable.Range(0, steps).Select(_ => new Jobs(staying.Stop))];
         await RegisterAllAsync(JobsOf);
-        await ClientGroup.ForEachAsync(members, WatchAsync, clients.Cancellation);
+        await clients.StartEachAsync(members, WatchAsync);
 
         // Over HTTP, the first renewal beside a watch opens a second connection.
         await Task.Delay(ICoordinationClient.RenewalPeriod, clients.Cancellation);
@@ -66,9 +66,6 @@ internal sealed class RegistryScenario(ClientGroup clients, int members)
     private async Task RegisterAllAsync(Func<int, Jobs> jobsOf)
     {
         await clients.ResizeAsync(members);
-
-        // A put of each opens its connection, which would otherwise delay its registration.
-        await clients.FillAsync(members, static member => $"up/{member}");
         await Task.WhenAll(Enumerable.Range(0, members).Select(async at =>
         {
             await Task.Delay(ICoordinationClient.RenewalPeriod * at / members, clients.Cancellation);

@@ -17,8 +17,15 @@ internal sealed record Target(string Name, ServerCluster Cluster)
         ? [new(Listener, cluster), new(Http, cluster), new(Native, cluster)]
         : [new(Etcd, cluster)];
 
-    /// <summary>Clients take the servers in turn. A native one connects to each that it needs.</summary>
-    public async Task<ICoordinationClient> ConnectAsync(int number, CancellationToken cancellation) => Name switch
+    /// <summary>Clients take the servers in turn. A native one connects to all.</summary>
+    public async Task<ICoordinationClient> ConnectAsync(int number, CancellationToken cancellation)
+    {
+        ICoordinationClient client = await CreateAsync(number, cancellation);
+        await client.OpenAsync();
+        return client;
+    }
+
+    private async Task<ICoordinationClient> CreateAsync(int number, CancellationToken cancellation) => Name switch
     {
         Native => new KvdCoordinationClient(await ((KvdCluster)Cluster).ConnectAsync(cancellation)),
         Http => new HttpCoordinationClient((KvdCluster)Cluster, number % Cluster.Size),

@@ -1,13 +1,7 @@
 using System.CommandLine;
-using System.Diagnostics;
-using System.Net.Sockets;
-using Grpc.Core;
 using KvStore.Bench.Cluster;
 using KvStore.Bench.Emulation;
-using KvStore.Bench.Load;
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
-using KvStore.Protocol.Client;
 
 namespace KvStore.Bench.Hardware;
 
@@ -28,7 +22,7 @@ internal sealed class HardwareCommand
 
     private readonly Option<bool> _keep = CommonOptions.Keep();
 
-    private int _exitCode;
+    private readonly Steps _steps = new();
 
     public static Command Create()
     {
@@ -53,13 +47,13 @@ internal sealed class HardwareCommand
             IsQuick = arguments.GetValue(_common.Quick),
             Cancellation = cancellation,
         };
-        await StepAsync("calibration", () => Calibration.RunAsync(run));
-        if (_exitCode != 0)
-            return _exitCode;
+        await _steps.RunAsync("calibration", () => Calibration.RunAsync(run));
+        if (_steps.ExitCode != 0)
+            return _steps.ExitCode;
         for (int round = 1; round <= (arguments.GetValue(_rounds) ?? (run.IsQuick ? 1 : 3)); round++)
             await RunRoundAsync(run, arguments, round);
         Console.WriteLine(GoalTable.Format(report.Medians));
-        return _exitCode;
+        return _steps.ExitCode;
     }
 
     private async Task RunRoundAsync(HardwareRun run, ParseResult arguments, int round)
@@ -87,7 +81,8 @@ internal sealed class HardwareCommand
                 run.Cancellation.ThrowIfCancellationRequested();
                 string[] parts = [.. group.Intersect(arguments.GetValue(_parts)!).Where(part => Has(store, part))];
                 if (parts.Length > 0)
-                    await StepAsync($"round {round}, {store}: {string.Join(", ", parts)}", () => measure(store, parts));
+                    await _steps.RunAsync(
+                        $"round {round}, {store}: {string.Join(", ", parts)}", () => measure(store, parts));
             }
         }
 
@@ -98,23 +93,5 @@ internal sealed class HardwareCommand
             ("etcd" or "redis", _) when !OfSmallStore.Contains(part) => round <= (arguments.GetValue(_peerRounds) ?? round),
             _ => true,
         };
-    }
-
-    /// <summary>A store that fails does not cost the results of the others.</summary>
-    private async Task StepAsync(string name, Func<Task> step)
-    {
-        Console.WriteLine(name);
-        var clock = Stopwatch.StartNew();
-        try
-        {
-            await step();
-            Console.WriteLine($"{name} took {clock.Elapsed.TotalSeconds:0} s");
-        }
-        catch (Exception error) when (error is ServerStartException or LoadFailedException or KvException
-            or RpcException or IOException or SocketException or UnauthorizedAccessException)
-        {
-            await Console.Error.WriteLineAsync($"{name} failed: {error.Message}");
-            _exitCode = 1;
-        }
     }
 }

@@ -48,6 +48,8 @@ internal sealed class EtcdCoordinationClient(string url, SslClientAuthentication
         return client;
     }
 
+    public async Task OpenAsync() => await Keys.RangeAsync(new() { Key = Bytes("absent") }, _headers);
+
     public async Task PutAsync(string key, byte[] value) => await Keys.PutAsync(PutOf(key, value), _headers);
 
     /// <summary>Puts keys in one transaction, which requires that they are absent.</summary>

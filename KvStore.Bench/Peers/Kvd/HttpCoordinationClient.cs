@@ -24,11 +24,13 @@ internal sealed class HttpCoordinationClient(KvdCluster cluster, int server) : I
     {
         UseProxy = false,
         UseCookies = false,
-        ConnectCallback = (context, cancellation) => OpenAsync(context.DnsEndPoint, cluster.Credentials!, cancellation),
+        ConnectCallback = (context, cancellation) => DialAsync(context.DnsEndPoint, cluster.Credentials!, cancellation),
     })
     {
         BaseAddress = new Uri($"http://{cluster.Endpoints[server]}/v1/"),
     };
+
+    public Task OpenAsync() => GetAsync("absent");
 
     public Task PutAsync(string key, byte[] value) => SendAsync(HttpMethod.Put, PathOf("keys", key), value);
 
@@ -70,10 +72,7 @@ internal sealed class HttpCoordinationClient(KvdCluster cluster, int server) : I
         (string, string)[] waiter = [("Kvd-Waiter", $"{BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8))}")];
         Reply reply = await SendAsync(HttpMethod.Post, $"{path}&wait=200ms", null, waiter);
         while (reply.Status != 200)
-        {
-            await GetAsync(key);
             reply = await SendAsync(HttpMethod.Post, $"{path}&wait={WaitMs}ms", null, waiter);
-        }
         string lease = reply.LeaseQuery;
         await SendAsync(HttpMethod.Put, path + lease);
         await whileHeld();
@@ -88,7 +87,7 @@ internal sealed class HttpCoordinationClient(KvdCluster cluster, int server) : I
 
     private static string PathOf(string route, string key) => $"{route}/?key={Uri.EscapeDataString(key)}";
 
-    private static async ValueTask<Stream> OpenAsync(
+    private static async ValueTask<Stream> DialAsync(
         DnsEndPoint node, Credentials token, CancellationToken cancellation)
     {
         var tcp = new TcpClient { NoDelay = true };

@@ -9,6 +9,10 @@ internal sealed class KvdCoordinationClient(KvClient client) : ICoordinationClie
 {
     private static readonly WatchOptions OneKey = new() { IsKey = true };
 
+    /// <summary>So many keys have their primaries on all three nodes.</summary>
+    public Task OpenAsync() =>
+        Task.WhenAll(Enumerable.Range(0, 20).Select(async number => await client.GetAsync($"absent{number}")));
+
     public async Task PutAsync(string key, byte[] value) => await client.PutAsync(key, value);
 
     public Task WatchAsync(string prefix, ChangeHandler onChange, Job job) =>
