@@ -14,6 +14,13 @@ internal sealed class CoordinationCommand
     private readonly Option<string[]> _parts =
         ClusterCommand.PartsOption([.. Compared, .. CoordinationRun.Parts], Compared);
 
+    private readonly Option<string[]> _listeners = new("--listeners")
+    {
+        Description = "which of kvd's listeners; 'sites' always uses the etcd listener",
+        AllowMultipleArgumentsPerToken = true,
+        DefaultValueFactory = static _ => Target.Listeners,
+    };
+
     private readonly Option<int?> _rounds = CommonOptions.Count("--rounds", "alternated rounds (3; with --quick, 1)");
     private readonly Option<bool> _keep = CommonOptions.Keep();
     private readonly Steps _steps = new();
@@ -23,8 +30,9 @@ internal sealed class CoordinationCommand
         var own = new CoordinationCommand();
         var command = new Command("coordination", "measure watches and locks beside etcd; the part 'sites' needs root")
         {
-            own._parts, own._rounds, own._keep,
+            own._parts, own._listeners, own._rounds, own._keep,
         };
+        own._listeners.AcceptOnlyFromAmong(Target.Listeners);
         own._common.AddTo(command, ["kvd", "etcd"]);
         own._common.Stores.AcceptOnlyFromAmong("kvd", "etcd");
         command.SetAction((arguments, cancellation) =>
@@ -51,7 +59,7 @@ internal sealed class CoordinationCommand
         else
         {
             foreach (string store in parts.Intersect(FleetRun.Parts).Any() ? Turns(arguments) : [])
-                await fleet.RunAsync(store, parts, _steps);
+                await fleet.RunAsync(store, parts, arguments.GetValue(_listeners)!, _steps);
             var run = new CoordinationRun(_common.Catalog(arguments), arguments.GetValue(_common.Stores)!, isQuick);
             foreach (string part in parts.Intersect(CoordinationRun.Parts))
                 await run.RunAsync(part, report, cancellation);

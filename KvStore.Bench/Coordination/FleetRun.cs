@@ -13,11 +13,11 @@ internal sealed class FleetRun(StoreCatalog stores, FleetReport report, bool isQ
 
     public static string[] Parts => ["clients", "locks", "watch", "deploy", "growth", "idle", "renewals"];
 
-    public async Task RunAsync(string store, string[] parts, Steps steps)
+    public async Task RunAsync(string store, string[] parts, string[] listeners, Steps steps)
     {
         await using ServerCluster cluster = await stores.CreateForFleetAsync(store, cancellation);
         await StartAsync(cluster);
-        foreach (Target target in Target.AllOf(cluster))
+        foreach (Target target in Target.AllOf(cluster).Where(target => target.IsAmong(listeners)))
         {
             await using var clients = new ClientGroup(target, cancellation);
             foreach (Step step in StepsOf(clients).Where(step => parts.Contains(step.Part)))
