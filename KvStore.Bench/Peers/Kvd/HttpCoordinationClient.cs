@@ -70,11 +70,18 @@ internal sealed class HttpCoordinationClient(KvdCluster cluster, int server) : I
     {
         string path = PathOf("locks", key);
         (string, string)[] waiter = [("Kvd-Waiter", $"{BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8))}")];
+        double askedMs = Monotonic.NowMs;
         Reply reply = await SendAsync(HttpMethod.Post, $"{path}&wait=200ms", null, waiter);
         while (reply.Status != 200)
+        {
+            askedMs = Monotonic.NowMs;
             reply = await SendAsync(HttpMethod.Post, $"{path}&wait={WaitMs}ms", null, waiter);
+        }
         string lease = reply.LeaseQuery;
-        await SendAsync(HttpMethod.Put, path + lease);
+
+        // After a wait of a tenth of the time to live, the clients renew before they return.
+        if (Monotonic.NowMs - askedMs >= 1e3 * ICoordinationClient.TtlSeconds / 10)
+            await SendAsync(HttpMethod.Put, path + lease);
         await whileHeld();
         await SendAsync(HttpMethod.Delete, PathOf("leases", key) + lease);
     }
