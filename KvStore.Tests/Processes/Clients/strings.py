@@ -199,7 +199,8 @@ def check_slow_handshakes() -> None:
     text = string_of(server)
     assert driver.call(text, 30, "grant", "k", 9) is True
     server.handshake_seconds = 1.55
-    while server.received.count(b"PUT /v1/leases/") < 2:
+    before = server.received.count(b"PUT /v1/leases/")
+    while server.received.count(b"PUT /v1/leases/") == before:
         assert not driver.call(text, 30, "is_lost", "k")
         time.sleep(0.05)
 
