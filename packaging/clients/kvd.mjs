@@ -394,7 +394,7 @@ function applyDifference(records, lines) {
   }
   if (!hasNewKey) return records;
   // Strings compare by UTF-16, so each byte needs a character of its own.
-  const bytewise = (key = "") => /[^ -~]/.test(key) ? prefixBytes(key).toString("latin1") : key;
+  const bytewise = (key = "") => /[^ -~]/.test(key) ? String.fromCharCode(...prefixBytes(key)) : key;
   const entries = [...records].map(entry => ({ entry, order: bytewise(entry[0]) }));
   return new Map(entries.sort((a, b) => a.order < b.order ? -1 : 1).map(({ entry }) => entry));
 }
