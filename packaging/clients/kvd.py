@@ -1095,7 +1095,9 @@ class _Nodes:
         if token and not token.strip().isprintable():
             raise ValueError("the token must be one line of text")
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else {}
-        self._trust = _Trust(ca_file, is_pinned=self._login is not None)
+        # Loading the system's authorities takes as long as twenty requests.
+        needs_trust = ca_file or any(url.scheme == "https" for url in self._urls)
+        self._trust = _Trust(ca_file, is_pinned=self._login is not None) if needs_trust else None
         self._route = _Route(len(self._urls))
         # Until a node has answered, a wrong port looks like an outage.
         self._setup_advice = f". Check that the node runs. {_DATA_PORT if self._login else _PORTS}"
@@ -1222,7 +1224,7 @@ class _Nodes:
         try:
             addresses = await self.pool.resolver.addresses(node, limit, scope)
             with scope.aborting(connection.abort):
-                tls = self._trust.context if url.scheme == "https" else None
+                tls = self._trust.context if self._trust and url.scheme == "https" else None
                 await connection.open(addresses, self._login.server_name if self._login else url.hostname, tls, limit)
                 if self._login is not None:
                     await connection.send(self._login.secret_for(connection.tls), time.monotonic() + limit)

@@ -4,6 +4,7 @@ import base64
 import http.server
 import json
 import queue
+import ssl
 import sys
 import threading
 import time
@@ -190,3 +191,5 @@ check_misplaced_differences()
 check_overload()
 check_locks()
 check_late_grant()
+# Without TLS, a client loads no authorities. drivers.py has replaced the function by a mock.
+assert not getattr(ssl.create_default_context, "called")
