@@ -29,6 +29,16 @@ internal sealed class ApiListenerTests
     private static readonly byte[] s_secret = [.. Enumerable.Repeat((byte)7, AccessToken.SecretBytes)];
     private static readonly string s_head = $"HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {Convert.ToHexString(s_secret)}\r\n";
 
+    private static readonly ReadResult s_absent = new() { Found = false, Achieved = ReadConsistency.Quorum };
+
+    private static readonly WriteResult s_applied = new()
+    {
+        Outcome = Outcome.Applied,
+        Revision = Samples.Revision,
+        Requested = WriteMode.Strong,
+        Achieved = WriteMode.Strong,
+    };
+
     private readonly Stack<IDisposable> _owned = [];
     private readonly SkippingClock _clock = new();
     private StubHost _host = null!;
@@ -178,6 +188,30 @@ internal sealed class ApiListenerTests
 
         async Task<ChangesRequest> PollAsync(params string[] headers) =>
             (await PlayLockAsync(_api.SendAsync("POST /v1/locks/k?wait=5m&timeout=1m", null, headers), 400)).Poll!;
+    }
+
+    [Test]
+    public async Task A_lock_that_is_granted_while_its_waiter_leaves_is_released()
+    {
+        await PlayLockAsync(_api.SendAsync("POST /v1/locks/k"), 412);
+        using var waiter = await _api.BeginAsync($"POST /v1/locks/k?wait=2s {s_head}Content-Length: 0\r\n\r\n");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        var poll = _host.Requests.First().Context;
+        (await NextAsync()).Context.Reply(FrameType.GetReply, output => GetReply.Encode(output, [s_absent]));
+        var (grant, context) = await NextAsync();
+        waiter.Close();
+        await Eventually.HoldsAsync(() => !poll.Sink.IsOpen);
+        context.Reply(FrameType.WriteReply, output => WriteReply.Encode(output, s_applied, 2));
+        var (release, _) = await NextAsync();
+        WriteRequestView.Decode(release).First.Kind.ShouldBe(WriteKind.Revoke);
+        WriteRequestView.Decode(release).First.Lease.ShouldBe(WriteRequestView.Decode(grant).First.Lease);
+
+        async Task<(byte[] Body, RequestContext Context)> NextAsync()
+        {
+            (FrameType Type, byte[] Body, RequestContext Context) next = default;
+            await Eventually.HoldsAsync(() => _host.Requests.TryDequeue(out next) && next.Type != FrameType.Changes);
+            return (next.Body!, next.Context);
+        }
     }
 
     [Test]
@@ -333,15 +367,7 @@ internal sealed class ApiListenerTests
     private async Task<(int Attempts, ChangesRequest? Poll)> PlayLockAsync(Task<ApiReply> acquiring, int status)
     {
         var (attempts, poll) = (0, default(ChangesRequest));
-        var record = status == 200 ? new ReadResult { Found = false, Achieved = ReadConsistency.Quorum }
-            : Record(1) with { Lease = 1 };
-        var granted = new WriteResult
-        {
-            Outcome = Outcome.Applied,
-            Revision = Samples.Revision,
-            Requested = WriteMode.Strong,
-            Achieved = WriteMode.Strong,
-        };
+        var record = status == 200 ? s_absent : Record(1) with { Lease = 1 };
         while (!acquiring.IsCompleted)
         {
             await Eventually.HoldsAsync(() => acquiring.IsCompleted || !_host.Requests.IsEmpty);
@@ -365,7 +391,7 @@ internal sealed class ApiListenerTests
                 default:
                     attempts++;
                     if (record.Found) context.Reply(ErrorReply.Refusal(KvError.ConditionFailed, "held", isWrite: true));
-                    else context.Reply(FrameType.WriteReply, output => WriteReply.Encode(output, granted, 2));
+                    else context.Reply(FrameType.WriteReply, output => WriteReply.Encode(output, s_applied, 2));
                     break;
             }
         }

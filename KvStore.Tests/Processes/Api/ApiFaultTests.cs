@@ -62,9 +62,9 @@ internal sealed class ApiFaultTests
         (await api.SendAsync("POST /v1/add/counter?timeout=1m", null, id)).Expect(200)["sum"].ShouldBe("1");
     }
 
-    /// <summary>The followers hang, so the release and the waiter's last attempt are decided after the waiter has left.</summary>
+    /// <summary>The followers hang, so the release and the waiter's last read end after it has left.</summary>
     [Test]
-    public async Task A_lock_that_is_granted_while_its_waiter_leaves_is_released()
+    public async Task A_waiter_that_leaves_during_an_outage_keeps_no_lock()
     {
         using var cluster = new KvdCluster(ClusterOptions.Api);
         const string key = "job";
