@@ -4,6 +4,10 @@ namespace KvStore.Protocol.Leasing;
 /// <remarks>
 /// A holder that releases and asks again at once would overtake the waiter that its release has woken, again and again. So it begins with the watch instead of
 /// an attempt. That takes a round trip more, which a lock without contention need not pay.
+/// <para>
+/// A holder that has never waited knows of no waiters. So every fourth acquisition of one lock in a row begins with the
+/// watch, too.
+/// </para>
 /// </remarks>
 internal sealed class LockContention
 {
@@ -13,6 +17,9 @@ internal sealed class LockContention
     private readonly Lock _gate = new();
     private ReadOnlyMemory<byte> _key;
     private int _left;
+
+    /// <summary>The last lock without known contention, and the number of its acquisitions in a row.</summary>
+    private (byte[] Key, uint Count) _repeated = ([], 0);
 
     public void OnWaited(ReadOnlyMemory<byte> key)
     {
@@ -24,9 +31,14 @@ internal sealed class LockContention
     {
         lock (_gate)
         {
-            if (_left == 0 || !key.SequenceEqual(_key.Span)) return false;
-            _left--;
-            return true;
+            if (_left > 0 && key.SequenceEqual(_key.Span))
+            {
+                _left--;
+                return true;
+            }
+
+            if (!key.SequenceEqual(_repeated.Key)) _repeated = (key.ToArray(), 0);
+            return ++_repeated.Count % Acquisitions == 0;
         }
     }
 }
