@@ -179,7 +179,8 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     }
 
     private static bool ChangesAllKeys(in WriteOperationView operation) =>
-        operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange or EtcdImportOperations.Raise;
+        operation.Kind is WriteKind.Revoke or WriteOperationView.DeleteRange
+        || operation.Kind is EtcdImportOperations.Raise;
 
     private static bool ChangesKey(in WriteOperationView operation) => operation.Kind != WriteKind.Check && !operation.IsOnLease;
 
