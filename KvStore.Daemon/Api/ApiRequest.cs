@@ -115,11 +115,12 @@ internal sealed class ApiRequest : IDisposable
     /// <summary>Turns JSON lines into an array, if the client prefers that.</summary>
     public async ValueTask<HttpResponse> NegotiateAsync(HttpResponse response)
     {
-        if (response.ContentType != Success.JsonLines || !PrefersJsonTo(Success.JsonLines)) return response;
+        if (response.ContentType is not (Success.JsonLines or Success.DeltaLines) || !PrefersJsonTo(Success.JsonLines))
+            return response;
         await Calls.LeaveLoopForAsync(response.Body.Length);
         byte[] array = [(byte)'[', .. response.Body.Span.TrimEnd((byte)'\n'), (byte)']'];
         array.AsSpan().Replace((byte)'\n', (byte)',');
-        return response with { ContentType = Success.Json, Body = array };
+        return response with { ContentType = Success.Json + response.ContentType[Success.JsonLines.Length..], Body = array };
     }
 
     /// <summary>Passes the updates of a watch without values to a function, until that returns false or the token is cancelled.</summary>

@@ -347,8 +347,8 @@ class Watch {
     const headers = { "If-None-Match": this.#etag, "Kvd-Delta": "true" };
     const reply = await this.#list(null, { headers, waitMs: POLL_MS });
     if (reply.status === 304) return false;
-    const base = reply.headers["kvd-delta-of"];
-    if (base !== pageHash(this.#etag)) return this.#replace(base === undefined ? reply : await this.#list());
+    if (!isDifference(reply)) return this.#replace(reply);
+    if (reply.headers["kvd-delta-of"] !== pageHash(this.#etag)) return this.#replace(await this.#list());
     this.#records = applyDifference(this.#records, reply.documents);
     this.#etag = reply.headers.etag;
     return reply.documents.length > 0;
@@ -1529,9 +1529,8 @@ function isSuccess(route, request, reply) {
   if (["GET keys/", "PUT keys/", "POST locks/"].includes(route) && !revisionOf(reply)) return false;
   if (route === "GET keys/") return "kvd-achieved" in headers && mediaType === "application/octet-stream";
   if (documents.length === 0 && mediaType !== "application/x-ndjson") return false;
-  const isDifference = "kvd-delta-of" in headers;
-  if (isDifference && !request.headers?.["Kvd-Delta"]) return false;
-  const schemas = [SCHEMAS.get(route) ?? "kvd.write/1", ...isDifference ? [DELETED] : []];
+  if (isDifference(reply) && !request.headers?.["Kvd-Delta"]) return false;
+  const schemas = [SCHEMAS.get(route) ?? "kvd.write/1", ...isDifference(reply) ? [DELETED] : []];
   if (documents.some(document => !schemas.includes(document?.schema))) return false;
   return route === "GET keys" ? pageHash(headers.etag) !== undefined : documents.length === (request.lines ?? 1);
 }
@@ -1546,6 +1545,11 @@ function documentsOf(response) {
   } catch {
     return [null];
   }
+}
+
+/** A proxy may have dropped either mark. @param {Reply} reply */
+function isDifference({ headers }) {
+  return "kvd-delta-of" in headers || (headers["content-type"] ?? "").includes("delta=true");
 }
 
 /** Returns a listing's ETag without what a compressing proxy adds, and undefined for any other tag. */

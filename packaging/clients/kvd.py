@@ -478,8 +478,8 @@ class _Watch:
         if reply.status == 304:
             return None
         base, self._etag = self._etag, None
-        if base and self._last and "kvd-delta-of" in reply.headers:
-            if reply.headers["kvd-delta-of"] == _page_hash(base):
+        if base and self._last and _is_difference(reply):
+            if reply.headers.get("kvd-delta-of") == _page_hash(base):
                 self._etag = reply.headers["etag"]
                 return _with_difference(self._last[0], reply.documents)
             reply = await nodes.request("GET", "keys", query, scope=self._closing)
@@ -2170,7 +2170,7 @@ def _documents(request: _Request, reply: _Reply) -> list[Any]:
         marks = ["kvd-achieved" in reply.headers, media_type == "application/octet-stream"]
     else:
         documents = [json.loads(line) for line in reply.body.splitlines()]
-        is_difference = "kvd-delta-of" in reply.headers
+        is_difference = _is_difference(reply)
         schemas = [_SCHEMAS.get(route, "kvd.write/1"), *([_DELETED] if is_difference else [])]
         marks = [document["schema"] in schemas for document in documents]
         marks.append(not is_difference or "Kvd-Delta" in request.headers)
@@ -2182,6 +2182,11 @@ def _documents(request: _Request, reply: _Reply) -> list[Any]:
     if not all(marks) or (route in ("GET keys/", "PUT keys/", "POST locks/") and not reply.revision):
         raise ValueError("the reply is not kvd's")
     return documents
+
+
+def _is_difference(reply: _Reply) -> bool:
+    """A proxy may have dropped either mark."""
+    return "kvd-delta-of" in reply.headers or "delta=true" in reply.headers.get("content-type", "")
 
 
 def _page_hash(etag: str) -> str:

@@ -27,7 +27,7 @@ internal static class LockRoutes
 
     public static Route Acquire { get; } = new("POST", "/v1/locks/{key}", "lock", "Acquires a lock.", AcquireAsync)
     {
-        Parameters = [LeaseRoutes.Ttl, s_wait, s_waiter, Parameters.Key, Parameters.Timeout],
+        Parameters = [LeaseRoutes.Ttl, s_wait, Parameters.Key, Parameters.Timeout, s_waiter],
         Body = (Success.Bytes, "tells operators who holds the lock; default: the client's address"),
         MaxBodyBytes = LeaseInfo.ValueBytes,
         Successes =

@@ -39,7 +39,7 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
             body.Write(document.Finish().Span);
         }
 
-        return new HttpResponse(200, Success.JsonLines, body.WrittenMemory)
+        return new HttpResponse(200, baseTag is null ? Success.JsonLines : Success.DeltaLines, body.WrittenMemory)
         {
             Headers =
             [

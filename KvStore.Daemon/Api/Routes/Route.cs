@@ -38,5 +38,8 @@ internal sealed record Success(int Status, string Meaning, params (string Type, 
     public const string Json = "application/json";
     public const string JsonLines = "application/x-ndjson";
 
+    /// <summary>A proxy may drop an unknown header, and a client must never take a delta for a whole page.</summary>
+    public const string DeltaLines = JsonLines + "; delta=true";
+
     public (string Name, string Meaning)[] Headers { get; init; } = [];
 }

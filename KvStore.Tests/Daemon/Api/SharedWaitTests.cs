@@ -76,6 +76,7 @@ internal sealed class SharedWaitTests : IDisposable
         foreach (var delta in await Task.WhenAll(deltas))
         {
             (delta.ETag, delta.Headers["Kvd-Delta-Of"]).ShouldBe(((await whole).ETag, tag.Trim('"')));
+            delta.Headers["Content-Type"].ShouldBe("application/x-ndjson; delta=true");
             delta.Keys.ShouldBe(["{a}/0", "{a}/2"]);
             delta.Lines.Select(line => $"{line.GetProperty("schema")}").ShouldBe(["kvd.scan/1", "kvd.deleted/1"]);
         }

@@ -32,7 +32,7 @@ internal static class OpenApiCheck
         if (reply.Status == 304) return;
         foreach (var name in reply.Headers.Keys.Where(name => isSuccess && (name == "ETag" || name.StartsWith("Kvd-", StringComparison.Ordinal))))
             response.GetProperty("headers").TryGetProperty(name, out _).ShouldBeTrue($"{name} is not described");
-        if (!response.GetProperty("content").GetProperty(reply.Headers["Content-Type"]).TryGetProperty("schema", out var schema)) return;
+        if (!response.GetProperty("content").GetProperty(reply.Headers["Content-Type"].Split(';')[0]).TryGetProperty("schema", out var schema)) return;
         if (target == RouteTable.DescriptionPath) return;
         var whole = s_inlined.GetOrAdd(schema.GetRawText(), text => JsonElement.Parse(Inlined(text)));
         foreach (var line in reply.Lines) JsonSchemaCheck.Errors(whole, line).ShouldBeEmpty();

@@ -114,6 +114,11 @@ def check_whole_pages() -> None:
     listing().answer([line(b"a", "a"), line(b"c", "c")], etag=tag(2))
     assert update.result() == ["a", "c"]
 
+    update = begin_watch("a proxy drops the base")
+    listing(tag(1)).answer([line(b"c", "c")], etag=tag(2), content_type="application/x-ndjson; delta=true")
+    listing().answer([line(b"a", "a"), line(b"c", "c")], etag=tag(2))
+    assert update.result() == ["a", "c"]
+
     update = begin_watch("large")
     listing(tag(1)).answer([line(b"a", "a")], etag=tag(2), kvd_cursor="next")
     listing(cursor="next").answer([line(b"z", "z")], etag=tag(3))
@@ -124,7 +129,7 @@ def check_whole_pages() -> None:
 
 
 def check_misplaced_differences() -> None:
-    """A cache serves a difference to a scan, or a proxy drops the header of one."""
+    """A cache serves a difference to a scan, or a proxy drops both marks of one."""
     scan = call("scan", "cached")
     expect("GET /v1/keys").answer([], etag=tag(2), kvd_delta_of=bare(1))
     update = begin_watch("dropped")
