@@ -141,7 +141,12 @@ export class KvdRecord {
   }
 
   get text() {
-    return utf8.decode(this.value);
+    try {
+      return utf8.decode(this.value);
+    } catch (error) {
+      if (error instanceof TypeError) error.message += `, in the value of ${JSON.stringify(this.key)}`;
+      throw error;
+    }
   }
 
   /** @returns {import("./kvd.mjs").Check} */
@@ -993,6 +998,8 @@ class Endpoint {
       : (this.#isSecure ? https : http).request(this.#url + target, options);
     if (login) watchdog.sendIfChecked(request, login, body);
     else watchdog.send(request, this.#isSecure, body);
+    // The kernel then ends a wait whose host is silent. Node fixes the number of probes at ten.
+    if (waitMs > FIRST_POLL_MS) request.setSocketKeepAlive(true, 1000);
     if (isDetached) request.on("socket", socket => socket.unref());
     const response = responseTo(request).finally(() => watchdog.stop());
     let forget = () => {};
@@ -1437,7 +1444,8 @@ function amount(name, number) {
 /** @param {string} name @param {unknown} ms @param {number} least */
 function milliseconds(name, ms, least, most = Infinity) {
   if (typeof ms !== "object" && Number(ms) >= least && Number(ms) <= most) return Number(ms);
-  throw invalid(`'${name}' must be from ${least} to ${most} milliseconds, not ${ms}`);
+  const range = least === -Infinity ? "a number of" : `from ${least} to ${most}`;
+  throw invalid(`'${name}' must be ${range} milliseconds, not ${ms}`);
 }
 
 /** @param {unknown} ttlMs */

@@ -147,7 +147,11 @@ class Record(_RecordFields):
 
     @property
     def text(self) -> str:
-        return self.value.decode()
+        try:
+            return self.value.decode()
+        except UnicodeDecodeError as error:
+            error.reason += f", in the value of {self.key!r}"
+            raise
 
     @property
     def check(self) -> dict[str, str]:
@@ -1253,7 +1257,8 @@ class _Nodes:
         try:
             with scope.aborting(connection.abort if request.undo is None else abort_soon):
                 await connection.send(request.encode(url, limit, wait), time.monotonic() + limit * 1.25)
-                reply, is_reusable = await reader.read(wait or 0)
+                with connection.keepalive(limit) if waits_long else contextlib.nullcontext():
+                    reply, is_reusable = await reader.read(wait or 0)
             answer = _answer(request, reply)
             self.ids.learn(reply, sent)
             if is_reusable and not scope.is_cancelled and len(pool.idle[node]) < _CONNECTIONS:
@@ -1699,6 +1704,9 @@ class _SocketConnection:
     async def receive(self, until: float) -> bytes:
         return self._limited(until).recv(1 << 16)
 
+    def keepalive(self, limit: float) -> contextlib.AbstractContextManager[None]:
+        return _keepalive(self._socket, limit)
+
     def abort(self) -> None:
         self._is_aborted = True
         self._shut_down(socket.SHUT_RDWR)
@@ -1810,6 +1818,9 @@ class _StreamConnection(asyncio.Protocol):
         self._received.clear()
         return data
 
+    def keepalive(self, limit: float) -> contextlib.AbstractContextManager[None]:
+        return _keepalive(self._socket, limit)
+
     def end_sending(self) -> None:
         self._shut_down(socket.SHUT_WR)
 
@@ -1850,6 +1861,21 @@ def _new_socket(address: _Address) -> Iterator[socket.socket]:
     except BaseException:
         new.close()
         raise
+
+
+@contextlib.contextmanager
+def _keepalive(waiting: socket.socket | None, limit: float) -> Iterator[None]:
+    """Lets the kernel end a wait whose host has been silent for `limit` seconds, but at least five."""
+    def set_option(level: int, name: str, value: int) -> None:
+        if waiting is not None and hasattr(socket, name):
+            with contextlib.suppress(OSError):
+                waiting.setsockopt(level, getattr(socket, name), value)
+
+    for name, value in ("TCP_KEEPIDLE", 2), ("TCP_KEEPINTVL", 1), ("TCP_KEEPCNT", max(3, round(limit) - 2)):
+        set_option(socket.IPPROTO_TCP, name, value)
+    set_option(socket.SOL_SOCKET, "SO_KEEPALIVE", 1)
+    yield
+    set_option(socket.SOL_SOCKET, "SO_KEEPALIVE", 0)
 
 
 def _boot_time() -> float:
@@ -2040,7 +2066,7 @@ def _seconds(name: str, seconds: Any, least: float, most: float = math.inf) -> f
         raise TypeError(f"the argument '{name}' must be a number of seconds, not {_type_of(seconds)}")
     number: Any = seconds
     if not least <= float(number) <= most:
-        raise _invalid(f"'{name}' must be from {least:g} to {most:g} seconds, not {seconds}")
+        raise _invalid(f"'{name}' must be from {least:.10g} to {most:.10g} seconds, not {seconds}")
     return float(number)
 
 

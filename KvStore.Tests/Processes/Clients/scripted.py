@@ -3,7 +3,9 @@
 import base64
 import http.server
 import json
+import pathlib
 import queue
+import re
 import ssl
 import sys
 import threading
@@ -137,6 +139,22 @@ def check_misplaced_differences() -> None:
     assert all(str(each.exception()).startswith("http_error") for each in (scan, update))
 
 
+def check_keepalive() -> None:
+    """The kernel shows the timer of a connection: 02 is the keepalive, and its time is in hundredths of a second."""
+    update = begin_watch("keepalive")
+    request, until = listing(tag(1)), time.monotonic() + 30
+    timer = rf":{request.client_address[1]:04X} \w+:{server.server_port:04X} \S+ \S+ 02:000000\w\w "
+    while not re.search(timer, pathlib.Path("/proc/net/tcp").read_text()):
+        assert time.monotonic() < until, "a wait sends no keepalive probes"
+    request.answer([], etag=tag(2))
+    assert update.result() == []
+
+
+def check_binary_text() -> None:
+    record = drivers.kvd.Record("the key", b"\xff", "1")
+    assert "'the key'" in str(calls.submit(lambda: record.text).exception())
+
+
 def check_overload() -> None:
     """The pauses after other failures add up to less. A busy machine only prolongs them."""
     update, began = begin_watch("overload"), time.monotonic()
@@ -193,6 +211,8 @@ for form in '"%s"', 'W/"%s"', '"%s-gzip"':
     check_differences(form)
 check_whole_pages()
 check_misplaced_differences()
+check_keepalive()
+check_binary_text()
 check_overload()
 check_locks()
 check_late_grant()
