@@ -23,6 +23,7 @@ internal static class LockRoutes
         text => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) ? id : null)
     {
         IsHeader = true,
+        IsOnlyDescribed = true,
     };
 
     public static Route Acquire { get; } = new("POST", "/v1/locks/{key}", "lock", "Acquires a lock.", AcquireAsync)

@@ -41,11 +41,14 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
     {
         json.WriteString("operationId", route.Id);
         json.WriteString("summary", route.Summary);
+        var described = Array.FindAll(route.Parameters, parameter => parameter.IsOnlyDescribed);
+        var lines = described.Select(parameter => $"Header {parameter.Name}: {parameter.Meaning}.");
+        if (described.Length > 0) json.WriteString("description", string.Join('\n', lines));
         json.WriteStartArray("parameters");
         if (route.HasKey) WriteParameter(new Parameter("key", "the key, 1 to 4,096 bytes") { IsRequired = true }, "path");
 
         // Generated clients could not tell the query's key from the path's.
-        foreach (var parameter in route.Parameters.Where(parameter => parameter != Parameters.Key))
+        foreach (var parameter in route.Parameters.Except([Parameters.Key, .. described]))
             WriteParameter(parameter, parameter.IsHeader ? "header" : "query");
         json.WriteEndArray();
         if (route.Body is var (type, meaning)) Object("requestBody", () => WriteBody(route, type, meaning));

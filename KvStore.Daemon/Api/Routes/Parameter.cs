@@ -5,6 +5,12 @@ internal record Parameter(string Name, string Meaning)
 {
     public bool IsHeader { get; init; }
 
+    /// <summary>
+    /// Whether OpenAPI has it only in the route's description. A further parameter of a released route would change the
+    /// signatures of generated clients.
+    /// </summary>
+    public bool IsOnlyDescribed { get; init; }
+
     /// <summary>Its type in JSON Schema.</summary>
     public string Type { get; init; } = "string";
 

@@ -34,8 +34,12 @@ internal static class Parameters
 
     public static readonly Parameter IfNoneMatch = new("If-None-Match", "the ETag that the client has; 304 if it is still current") { IsHeader = true };
 
-    public static readonly Parameter<bool> Delta = Flag(
-        "Kvd-Delta", "with wait: the node may send only what has changed since the page of If-None-Match", isHeader: true);
+    public static readonly Parameter<bool> Delta =
+        Flag("Kvd-Delta", "with wait: the node may send only what has changed since the page of If-None-Match") with
+        {
+            IsHeader = true,
+            IsOnlyDescribed = true,
+        };
 
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
@@ -50,11 +54,10 @@ internal static class Parameters
         text => DurationText.TryParse(text, out var ms) && ms >= minMs && ms <= maxMs ? TimeSpan.FromMilliseconds(ms) : null);
 
     /// <summary>The name alone means true.</summary>
-    public static Parameter<bool> Flag(string name, string meaning, bool isHeader = false) =>
+    public static Parameter<bool> Flag(string name, string meaning) =>
         new(name, meaning, "true or false", text => text.ToLowerInvariant() switch { "" or "true" or "1" => true, "false" or "0" => false, _ => null })
         {
             Type = "boolean",
-            IsHeader = isHeader,
         };
 
     public static Parameter<T> OneOf<T>(string name, string meaning, params (string Word, T Value)[] choices)
