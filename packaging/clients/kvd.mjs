@@ -1555,7 +1555,10 @@ function documentsOf(response) {
   }
 }
 
-/** A proxy may have dropped either mark. @param {Reply} reply */
+/**
+ * A proxy may have dropped either mark.
+ * @param {Reply} reply
+ */
 function isDifference({ headers }) {
   return "kvd-delta-of" in headers || (headers["content-type"] ?? "").includes("delta=true");
 }
