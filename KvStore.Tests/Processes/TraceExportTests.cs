@@ -51,7 +51,7 @@ internal sealed class TraceExportTests
         var put = await SpanAsync(trace, "kvd put");
         (put.Parent, put.Tags["kvd.token"], put.Tags["client.address"], put.IsError).ShouldBe((Parent, "dns", "127.0.0.1", false));
         await Eventually.HoldsAsync(() => _collector.Spans.Any(step =>
-            step.Trace == trace && step.Tags["kvd.node"] == _cluster.Nodes[primary].Name
+            step.Trace == trace && step.Tags.GetValueOrDefault("kvd.node") == _cluster.Nodes[primary].Name
             && _collector.Spans.Any(span => span.Name == "kvd put" && span.Id == step.Parent)));
         _collector.Bodies.ShouldAllBe(body => !body.Contains("secret-", StringComparison.Ordinal));
     }
