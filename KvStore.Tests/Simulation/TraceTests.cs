@@ -174,7 +174,8 @@ internal sealed class TraceTests
         var (primary, name) = (cluster.LeaderOf(Key), Encoding.UTF8.GetBytes(Key));
         Write(WriteOperation.Grant(name, 1, TimeSpan.FromSeconds(15)));
 
-        // The second renewal arrives just after the first has left, so it waits for a whole interval.
+        // The first renewal is not held. The third arrives just after the second has left, and waits a whole interval.
+        Write(WriteOperation.Renew(name, 1));
         Write(WriteOperation.Renew(name, 1));
         var startNs = cluster.World.NowNs;
         Write(WriteOperation.Renew(name, 1));

@@ -153,10 +153,8 @@ internal sealed class ClientPackageTests
         using var waiter = Start(ports[1]).Prints(isPython ? "Uvicorn running" : "[");
         if (outage == Outage.None)
         {
-            // A value that is not text must not end the watch for good.
-            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put {{shop}}/config/title -");
-            leader.Prints(isPython ? "UnicodeDecodeError" : "TypeError");
-            Operate("delete", "{shop}/config/title");
+            // A value that is not text must not keep the other values from the service.
+            Run($"printf '\\377' | '{KvdBinary.Ctl}' --endpoints '{_cluster.Nodes[0].LocalSocket}' put {{shop}}/config/binary -");
         }
 
         Operate("put", "{shop}/config/title", title);
@@ -167,6 +165,7 @@ internal sealed class ClientPackageTests
             else await Eventually.HoldsAsync(async () => (await http.GetStringAsync(new Uri($"http://127.0.0.1:{port}/config"))).Contains(title));
         }
 
+        Operate("delete", "{shop}/config/binary");
         (waiter.Out + waiter.Error).ShouldNotContain("leading");
         foreach (var node in outage == Outage.None ? [] : _cluster.Nodes)
         {
