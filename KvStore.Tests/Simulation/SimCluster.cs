@@ -62,6 +62,9 @@ internal sealed class SimCluster : IDisposable
     /// <summary><see cref="SimDisk.HoldsPages"/> of the hosts that are added from now on.</summary>
     public bool HoldsPages { get; init; }
 
+    /// <summary>The bandwidth of the WAL of each node that starts from now on. 0 = no limit.</summary>
+    public int WalBytesPerSecond { get; set; }
+
     public SimWorld World { get; }
 
     /// <summary>Called with each new host, before its first process starts.</summary>
@@ -334,6 +337,7 @@ internal sealed class SimCluster : IDisposable
 
     public void Dispose()
     {
+        TestFingerprints.Record(World);
         foreach (var host in _hosts)
         {
             host.Process?.Halt();

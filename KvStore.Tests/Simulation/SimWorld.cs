@@ -130,6 +130,11 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
     /// <summary>How long each sync of the WAL takes, in ns.</summary>
     public long SyncDelayNs { get; set; }
 
+    /// <summary>
+    /// Returns how long a narrow disk needs for all writes so far. A sync of the WAL also waits for its share of that.
+    /// </summary>
+    public Func<long>? TotalWriteNs { get; set; }
+
     /// <summary>Is called when the power went off in the middle of something; says whether that was expected.</summary>
     public Func<bool> PowerCut { get; set; } = static () => false;
 
@@ -223,6 +228,8 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
 
         private bool IsWal => name == "wal";
 
+        private long TotalWriteNs => owner.TotalWriteNs?.Invoke() ?? 0;
+
         private bool IsSyncing => IsWal && owner._syncing is not null;
 
         public void Post(IWorkItem item)
@@ -261,11 +268,14 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
                 return;
             }
 
-            if (IsWal && !IsSyncing && owner.SyncDelayNs > 0 && _queue.TryDequeue(out var slow)) owner._syncing = new SyncCoroutine(slow.Execute);
+            var takesTime = owner.SyncDelayNs > 0 || owner.TotalWriteNs is not null;
+            if (IsWal && !IsSyncing && takesTime && _queue.TryDequeue(out var slow))
+                owner._syncing = new SyncCoroutine(slow.Execute);
             if (IsSyncing)
             {
+                var beforeNs = TotalWriteNs;
                 Resume();
-                if (IsSyncing) world.After(owner.SyncDelayNs, Next);
+                if (IsSyncing) world.After(owner.SyncDelayNs + TotalWriteNs - beforeNs, Next);
                 else Schedule();
                 return;
             }

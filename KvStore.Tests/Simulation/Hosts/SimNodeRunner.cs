@@ -33,6 +33,8 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
         cluster.Starts.Add((self.Value, cluster.World.NowNs));
         var scheduler = Host.Scheduler = new NodeScheduler(cluster.World) { PowerCut = process.OnPowerCut };
         scheduler.SyncDelayNs = Host.SyncDelayNs;
+        if (cluster.WalBytesPerSecond is > 0 and var bandwidth)
+            scheduler.TotalWriteNs = () => Host.Disk.BytesWritten * (1_000_000_000 / bandwidth);
         Host.Disk.Syncing = cluster.World.OnSync;
         scheduler.Fatal = cause =>
         {

@@ -15,6 +15,14 @@ internal static class RequestBugs
                 "pending.Request.OnAttempt(Outcome.Unknown);\n        if (pending.Request.IsWrite) pending.Request.OnLost(KvError.Unavailable, "
                     + "\"the connection to the primary broke before it answered\");\n        else coordinator.WaitForPrimary(pending.Request);",
                 "coordinator.WaitForPrimary(pending.Request);")),
+        new("logged-write-refused", "a write that is refused as overloaded is never applied",
+            new PlantedEdit(
+                "KvStore.Core/Node/Requests/Routing/RoutedEntry.cs",
+                "OnLost(KvError.DeadlineExceeded, \"the primary logged the write, but no majority confirmed it in time\");",
+                "End(Failure.Refusal(KvError.Overloaded, \"the write has waited too long\", true, Partition));"))
+        {
+            SeedRange = Floods.FloodPlan.FirstSeed,
+        },
         new("at-least-unheeded", "a read of at least a revision waits for it",
             new PlantedEdit(
                 "KvStore.Core/Node/Requests/Data/LocalReads.cs", "atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index)", "true")),

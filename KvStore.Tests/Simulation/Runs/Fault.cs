@@ -139,7 +139,7 @@ internal enum FaultKind
 
     /// <summary>
     /// No fault: all clocks move forward by <see cref="Fault.Amount"/> seconds. Only aged seeds have this and the
-    /// following kinds.
+    /// next three kinds.
     /// </summary>
     Skip,
 
@@ -154,6 +154,15 @@ internal enum FaultKind
     /// if that is 0. The clock is corrected at the end.
     /// </summary>
     StaleBoot,
+
+    /// <summary>
+    /// Clients write more than the disks take, until the end. <see cref="Fault.Amount"/> draws the
+    /// <see cref="Floods.FloodShape"/>. Only flood seeds have this and the next kind.
+    /// </summary>
+    Flood,
+
+    /// <summary>The same for a moment, with no more writes than the disks take within a deadline.</summary>
+    Burst,
 }
 
 /// <summary>One fault of a plan.</summary>
@@ -167,8 +176,11 @@ internal readonly record struct Fault(int AtMs, int DurationMs, FaultKind Kind, 
     /// <summary>Whether an operator does it on purpose. Such a change weakens no guarantee.</summary>
     public bool IsPlanned => Kind is FaultKind.Move or FaultKind.ChangeMembers or FaultKind.Flush or FaultKind.Skip;
 
+    public bool IsLoad => Kind is FaultKind.Flood or FaultKind.Burst;
+
     /// <summary>Happens to <see cref="Node"/>.</summary>
-    public bool IsOfOneNode => Kind is not (FaultKind.Move or FaultKind.ChangeMembers or FaultKind.PowerCutInMove);
+    public bool IsOfOneNode =>
+        !IsLoad && Kind is not (FaultKind.Move or FaultKind.ChangeMembers or FaultKind.PowerCutInMove);
 
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,

@@ -63,6 +63,9 @@ internal sealed class Nemesis
     /// <summary>A node is being cut off from others, or is paused, until a moment.</summary>
     public Action<int, long>? CutsOff { get; set; }
 
+    /// <summary>Called with each fault when it begins.</summary>
+    public Action<ActiveFault>? Began { get; set; }
+
     public Dictionary<FaultKind, int> Counts { get; } = [];
 
     /// <summary>Nodes that refuse to start forever, as they must. In the end others take their places.</summary>
@@ -128,6 +131,7 @@ internal sealed class Nemesis
         _network.Begin(active);
         _disks.Begin(active);
         Act(active);
+        Began?.Invoke(active);
         if (fault.Kind is FaultKind.Isolate or FaultKind.StuckHeart or FaultKind.Cut or FaultKind.OneWay or FaultKind.Pause or FaultKind.Split)
             CutsOff?.Invoke(CutOffBy(fault), active.EndNs);
         _cluster.World.At(active.EndNs, () => End(active));

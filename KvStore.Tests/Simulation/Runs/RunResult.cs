@@ -1,6 +1,7 @@
 using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
+using KvStore.Tests.Simulation.Floods;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -45,6 +46,8 @@ internal sealed record RunResult(
     public CoordinationCounts Coordination { get; init; }
 
     public AgeCounts Age { get; init; }
+
+    public FloodCounts Floods { get; init; }
 
     public EtcdCounts Etcd { get; init; }
 

@@ -3,6 +3,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Tests.Simulation.Ageing;
+using KvStore.Tests.Simulation.Floods;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -51,6 +52,9 @@ internal sealed record Scenario
     public required ImmutableArray<Operation> Operations { get; init; }
 
     public required ImmutableArray<Fault> Faults { get; init; }
+
+    /// <inheritdoc cref="SimCluster.WalBytesPerSecond"/>
+    public int WalBytesPerSecond { get; init; }
 
     public SlowerDisk? SlowerDisk { get; init; }
 
@@ -107,6 +111,7 @@ internal sealed record Scenario
         if (scenario.HasEtcd && seed % 3 == 0) scenario = scenario with { Options = scenario.Options with { EtcdHistoryMs = 2_000 } };
         if (AgePlan.IsFor(seed)) scenario = AgePlan.ApplyTo(scenario, random.Fork());
         else if (SitePlan.IsFor(seed)) scenario = SitePlan.ApplyTo(scenario, random.Fork());
+        else if (FloodPlan.IsFor(seed)) scenario = FloodPlan.ApplyTo(scenario, random.Fork());
         else if (SlowPlan.IsFor(seed)) scenario = SlowPlan.ApplyTo(scenario, random.Fork());
         return scenario with { SlowerDisk = SlowerDisk.Draw(scenario) };
     }

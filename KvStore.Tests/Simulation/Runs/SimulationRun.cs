@@ -11,6 +11,7 @@ using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Checkers;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
+using KvStore.Tests.Simulation.Floods;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -47,6 +48,7 @@ internal sealed class SimulationRun : IDisposable
     private readonly EtcdClients _etcdClients;
     private readonly bool _hasWrongClock;
     private readonly AgedRun? _aged;
+    private readonly FloodChecker? _floods;
     private FaultTimes _faults = FaultTimes.Unknown;
     private bool _reportedSlowerDisk;
 
@@ -55,6 +57,7 @@ internal sealed class SimulationRun : IDisposable
         _scenario = scenario;
         _hasWrongClock = scenario.ClockErrorMs > 0;
         _cluster = new SimCluster(scenario.Seed, scenario.Options) { HoldsPages = true };
+        _cluster.WalBytesPerSecond = scenario.WalBytesPerSecond;
         _cluster.Network.MinDelayNs = scenario.MinDelayNs;
         _cluster.Network.JitterNs = scenario.JitterNs;
         _promises = new DurableStateChecker(_acknowledged);
@@ -68,6 +71,8 @@ internal sealed class SimulationRun : IDisposable
             _nemesis.OnSent(from, type, body);
         };
         if (AgePlan.IsFor(scenario.Seed)) _aged = new AgedRun(_cluster, new Prng(scenario.Seed ^ 0xA6ED), Note);
+        if (FloodPlan.IsFor(scenario.Seed)) _floods = new FloodChecker(_cluster, scenario, Note);
+        _nemesis.Began = active => _floods?.Clients.Begin(active);
         _coordination = new CoordinationChecker(_cluster);
         _coordinating = new CoordinationClients(_cluster, _coordination.History, new Prng(scenario.Seed ^ 0xC00_4D17));
         _etcd = new EtcdChecker(_cluster);
@@ -106,6 +111,7 @@ internal sealed class SimulationRun : IDisposable
             _faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs, _cluster.World);
             foreach (var client in _clients) client.Start();
             _coordinating.Start();
+            _floods?.Start();
             if (_scenario.HasEtcd) _etcd.Rows.Record();
             if (_scenario.HasEtcd) _etcdClients.Start();
             var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
@@ -116,11 +122,13 @@ internal sealed class SimulationRun : IDisposable
             _etcdClients.Stop();
             _nemesis.HealAll();
             _aged?.ReturnAbsentMembers();
+            _floods?.AwaitCalm();
             _healedNs = _cluster.World.NowNs;
             replicas = Rest();
             if (replicas.Count > 0)
                 _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(_faults, _scenario.ClockErrorMs)]);
             if (replicas.Count > 0 && _scenario.HasEtcd) _violations.AddRange(_etcd.Check(_etcdClients.Followers, _scenario.Faults.IsEmpty));
+            if (replicas.Count > 0) _floods?.CheckAtRest();
             if (replicas.Count > 0) _aged?.CheckAtRest(_coordinating.Watchers);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -340,6 +348,7 @@ internal sealed class SimulationRun : IDisposable
             ToldLater = _history.ToldLater,
             Coordination = CoordinationCounts.Of(_coordination),
             Age = _aged?.Counts ?? default,
+            Floods = _floods?.Counts ?? default,
             Etcd = _etcd.Counts,
             Operations = [.. (_cluster.Topology?.Operations ?? []).Select(each => $"{(each.IsReturn ? "Return" : each.Kind)} {each.Result}")],
             Detached = history.Writes.Count(w => w.IsDetached),

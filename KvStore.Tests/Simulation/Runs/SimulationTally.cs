@@ -3,6 +3,7 @@ using System.Text;
 using KvStore.Tests.Simulation.Ageing;
 using KvStore.Tests.Simulation.Coordination;
 using KvStore.Tests.Simulation.Etcd;
+using KvStore.Tests.Simulation.Floods;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -39,6 +40,8 @@ internal sealed class SimulationTally
 
     public AgeCounts Age { get; private set; }
 
+    public FloodCounts Floods { get; private set; }
+
     public int Failed { get; private set; }
 
     public void Add(RunResult result)
@@ -64,6 +67,7 @@ internal sealed class SimulationTally
         _steps += result.Steps;
         _coordination = _coordination.Plus(result.Coordination);
         Age = Age.Plus(result.Age);
+        Floods = Floods.Plus(result.Floods);
         Etcd = Etcd.Plus(result.Etcd);
         foreach (var operation in result.Operations) Operations[operation] = Operations.GetValueOrDefault(operation) + 1;
         foreach (var (kind, count) in result.Faults) _faults[kind] = _faults.GetValueOrDefault(kind) + count;
@@ -105,6 +109,7 @@ internal sealed class SimulationTally
             + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
         text.AppendLine(CultureInfo.InvariantCulture, $"coordination: {_coordination}");
         if (Age.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"age: {Age}");
+        if (Floods.Sent > 0) text.AppendLine(CultureInfo.InvariantCulture, $"floods: {Floods}");
         if (Etcd.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"etcd: {Etcd}");
         text.AppendLine(CultureInfo.InvariantCulture, $"operations: {string.Join(", ", Operations.Select(each => $"{each.Key} {each.Value}"))}");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");

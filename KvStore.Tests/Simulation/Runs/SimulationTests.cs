@@ -5,6 +5,7 @@ using KvStore.Core.Ring;
 using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Simulation.Ageing;
+using KvStore.Tests.Simulation.Floods;
 using NUnit.Framework;
 using Shouldly;
 
@@ -53,7 +54,8 @@ internal sealed class SimulationTests
     public void Keeps_every_guarantee_with_age()
     {
         var tally = TallyOfCleanRuns(AgePlan.FirstSeed, AgedSeeds);
-        Enum.GetValues<FaultKind>().Except(FaultPlan.Kinds).ShouldBeSubsetOf(tally.Faults.Keys);
+        Enum.GetValues<FaultKind>().Except([.. FaultPlan.Kinds, FaultKind.Flood, FaultKind.Burst])
+            .ShouldBeSubsetOf(tally.Faults.Keys);
         tally.Age.Days.ShouldBeGreaterThan(365);
         tally.Age.Jumps.ShouldBeGreaterThan(AgedSeeds * ClockJumps.MaxCount);
         tally.Age.DeepStores.ShouldBeGreaterThanOrEqualTo(AgedSeeds * 3);
@@ -62,6 +64,13 @@ internal sealed class SimulationTests
         tally.Age.RolledBackKeys.ShouldBe(AgedSeeds * 3);
         tally.Age.QuietHours.ShouldBeGreaterThanOrEqualTo(AgedSeeds);
     }
+
+    [Test]
+    [Slow]
+    public void Keeps_every_guarantee_under_floods() => CheckFloods(FloodPlan.FirstSeed + 2, seeds: 12);
+
+    [Test]
+    public void Keeps_every_guarantee_under_two_floods() => CheckFloods(FloodPlan.FirstSeed, seeds: 2);
 
     [Test]
     public void Keeps_the_guarantees_of_etcd_in_short_runs() => FailuresOf(Scenario.EtcdSeed(1), seeds: 3, durationMs: 20_000).ShouldBeEmpty();
@@ -101,18 +110,27 @@ internal sealed class SimulationTests
             .Where(line => line.Contains("final draw", StringComparison.Ordinal)).ShouldBe(here, ignoreOrder: true);
     }
 
-    private static SimulationTally TallyOfCleanRuns(ulong first, int seeds)
+    private static void CheckFloods(ulong first, int seeds)
+    {
+        var tally = TallyOfCleanRuns(first, seeds, durationMs: 20_000);
+        tally.Faults.Keys.ShouldContain(FaultKind.Burst);
+        tally.Floods.Applied.ShouldBeGreaterThan(100 * seeds);
+        tally.Floods.Refused.ShouldBeGreaterThan(100 * seeds);
+        tally.Floods.OverloadedRuns.ShouldBeGreaterThanOrEqualTo(seeds / 2);
+    }
+
+    private static SimulationTally TallyOfCleanRuns(ulong first, int seeds, int durationMs = DurationMs)
     {
         var watch = Stopwatch.StartNew();
         var tally = new SimulationTally();
         var failures = new List<string>();
-        SimulationSeeds.Run(first, seeds, DurationMs, Environment.ProcessorCount, result =>
+        SimulationSeeds.Run(first, seeds, durationMs, Environment.ProcessorCount, result =>
         {
             tally.Add(result);
             if (!result.IsClean) failures.Add(SimulateCommand.Describe(result, timeline: false));
             return true;
         });
-        TestContext.Out.WriteLine(tally.Text(DurationMs / 1_000, watch.Elapsed));
+        TestContext.Out.WriteLine(tally.Text(durationMs / 1_000, watch.Elapsed));
         failures.ShouldBeEmpty();
         return tally;
     }
