@@ -123,8 +123,11 @@ internal sealed class NodeContext
     /// <summary>Called on the shard's thread when a scrub entry is applied. The given node wants the digest of the replica's current state.</summary>
     public Action<PartitionStore, NodeId>? ScrubRequested { get; set; }
 
+    /// <summary>The load and the state of the disk at the last heartbeat. Any thread.</summary>
+    public LoadState Load { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = new();
+
     /// <summary>How long a write takes on these disks and links if it waits in no queue. Any thread.</summary>
-    public long BaseWriteNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    public long BaseWriteNs => Load.BaseWriteNs;
 
     /// <summary>The newest time that any log had at the start, in hybrid clock ticks. Any thread.</summary>
     public ulong TicksAtStart { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -132,7 +135,7 @@ internal sealed class NodeContext
     public OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
 
     /// <summary>The rate limits of the nodes that have one. Null unless this node is overloaded. Any thread.</summary>
-    public IReadOnlyDictionary<NodeId, long>? WriteRateLimits { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    public IReadOnlyDictionary<NodeId, long>? WriteRateLimits => Load.WriteRateLimits;
 
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();

@@ -43,7 +43,7 @@ internal sealed class FloodChecker(SimCluster cluster, Scenario scenario, Action
         Look();
     }
 
-    /// <summary>After all is healed, runs the light load until the overload has ended, or has lasted too long.</summary>
+    /// <summary>After all is healed, runs the light load until the overload ends, or has lasted too long.</summary>
     public void AwaitCalm()
     {
         _healedNs ??= cluster.World.NowNs;

@@ -13,7 +13,8 @@ internal sealed class FloodCheckerTests
     [TestCase(20, "overload-ends")]
     public void Refusals_must_end_soon_after_the_load(int seconds, string violated) => Violations((cluster, checker) =>
     {
-        for (var i = 0; i < seconds; i++) cluster.World.After(i * Second, () => cluster[2].Counters.OverloadRejections++);
+        for (var i = 0; i < seconds; i++)
+            cluster.World.After(i * Second, () => cluster[2].Counters.OverloadRejections++);
         checker.Start();
         checker.AwaitCalm();
     }).ShouldBe(violated);

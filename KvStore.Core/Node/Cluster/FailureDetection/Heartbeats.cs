@@ -54,7 +54,6 @@ internal sealed class Heartbeats : IDisposable
     private long _lastSentNs;
     private int _isEarlySendPending;
     private long _startedNs;
-    private long _ownSyncNs;
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
 
@@ -242,7 +241,6 @@ internal sealed class Heartbeats : IDisposable
         _nextSendNs = now + IntervalNs;
         _context.Clock.Recompute();
         _localHealth.Examine(now);
-        Volatile.Write(ref _ownSyncNs, _localHealth.Fitness.SyncNs);
         foreach (var peer in _peers.Values) peer.SlownessMs = _balancer.FitnessOf(peer).SlownessBeside(_localHealth.Fitness);
         SendToAll(now);
         _checkQuorum.Check(now);
@@ -251,7 +249,8 @@ internal sealed class Heartbeats : IDisposable
         Ticked?.Invoke();
     }
 
-    private long? SyncNsOf(NodeId node) => node == _context.Self ? Volatile.Read(ref _ownSyncNs) : Find(node) is { Alive: true } peer ? peer.SyncNs : null;
+    private long? SyncNsOf(NodeId node) =>
+        node == _context.Self ? _context.Load.SyncNs : Find(node) is { Alive: true } peer ? peer.SyncNs : null;
 
     private void SendEarly()
     {

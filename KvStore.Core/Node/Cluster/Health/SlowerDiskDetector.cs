@@ -19,25 +19,27 @@ internal sealed class SlowerDiskDetector
 
     public bool IsSlower { get; private set; }
 
-    /// <summary>Returns the sync time above which a peer would be the better primary, although it may be distant.</summary>
-    public static long LimitBeside(long syncNs, long roundTripNs) => (4 * syncNs) + (2 * roundTripNs) + MarginNs;
-
-    /// <summary>Takes a sample after the WAL has synced.</summary>
-    /// <param name="limitsNs">One for each peer that has synced lately. This method sorts them.</param>
-    public void Add(long syncNs, Span<long> limitsNs, bool isOverloaded, long nowNs)
+    /// <summary>Ignores a sample without a new sync.</summary>
+    public void Add(in LoadSample sample, bool isOverloaded)
     {
+        if (!sample.HasSynced || sample.MinSyncNs == 0) return;
+        var limitsNs = sample.LivePeers.Where(peer => peer.SyncNs > 0).Select(LimitBeside).Order().ToArray();
+
         // If only one peer is faster, a quorum needs a slow disk anyway.
         var isComparable = limitsNs.Length >= 2;
-        limitsNs.Sort();
         if (isComparable) _limitNs = limitsNs[limitsNs.Length / 2];
-        if (syncNs <= (IsSlower ? _limitNs / 2 : _limitNs))
+        if (sample.MinSyncNs <= (IsSlower ? _limitNs / 2 : _limitNs))
         {
             (IsSlower, _samples) = (false, 0);
         }
         else if (isComparable && !IsSlower)
         {
-            if (_samples++ == 0) _sinceNs = nowNs;
-            IsSlower = _samples >= MinSamples && nowNs - _sinceNs >= (isOverloaded ? MinDurationUnderOverloadNs : MinDurationNs);
+            if (_samples++ == 0) _sinceNs = sample.NowNs;
+            var minDurationNs = isOverloaded ? MinDurationUnderOverloadNs : MinDurationNs;
+            IsSlower = _samples >= MinSamples && sample.NowNs - _sinceNs >= minDurationNs;
         }
     }
+
+    /// <summary>Returns the sync time above which a peer would be the better primary, even a distant one.</summary>
+    private static long LimitBeside(PeerLoad peer) => (4 * peer.SyncNs) + (2 * peer.RoundTripNs) + MarginNs;
 }

@@ -30,11 +30,8 @@ internal sealed class LeaderBalancer(
     private long _nextFailbackNs;
     private int _failbacksLeft;
 
-    /// <summary>A shorter wait for the local disk is no hang.</summary>
-    public long DiskTimeoutNs => (localHealth.IsSaturated ? 3 : 1) * TimeoutNs;
-
     /// <summary>The load makes the local syncs slow, and it would do the same to the next leader.</summary>
-    private bool IsOnlySaturated => localHealth.IsSaturated && localHealth.Condition.ShouldLead();
+    private bool IsOnlySaturated => context.Load.IsSaturated && localHealth.Condition.ShouldLead();
 
     private long TimeoutNs => context.Options.TimeoutNs;
 
@@ -71,7 +68,7 @@ internal sealed class LeaderBalancer(
     public void BeginRound(long now)
     {
         _failbacksLeft = 0;
-        if (now < _nextFailbackNs || localHealth.HasDiskBacklog) return;
+        if (now < _nextFailbackNs || context.Load.HasDiskBacklog) return;
         _nextFailbackNs = now + SecondNs;
         _failbacksLeft = FailbacksPerSecond;
     }
@@ -134,7 +131,7 @@ internal sealed class LeaderBalancer(
 
         // A disk that has just become slow has not completed a slow sync yet.
         long Expected(LeaderFitness other) =>
-            !other.Condition.SyncsInTime() && other.SyncNs <= LocalHealthCheck.SlowSyncNs ? 2 * TimeoutNs : other.SyncNs;
+            !other.Condition.SyncsInTime() && other.SyncNs <= LoadDetector.SlowSyncNs ? 2 * TimeoutNs : other.SyncNs;
     }
 
     /// <summary>Checks whether the preferred node has kept a partition after a failback, and adjusts its backoff.</summary>

@@ -113,8 +113,10 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
         }
     }
 
+    /// <summary>The first test only saves the search for the other voters.</summary>
     private bool DiskHangs(ReplicaStatus status, long stallNs) =>
-        stallNs > balancer.DiskTimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs && stallNs > balancer.DiskTimeoutNs + (2 * othersNs);
+        stallNs > context.Options.TimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs
+        && context.Load.DiskHangs(stallNs, context.Options.TimeoutNs, othersNs);
 
     /// <summary>
     /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.
