@@ -361,6 +361,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
         if (!Task.WaitAll([.. stopped], StopTimeout)) throw new TimeoutException("an event loop did not stop");
         Coordinator.Stop();
+        Counters.Transfers.LogTo(_context.Log);
     }
 
     /// <summary>Stops the node and frees its resources. The memtables are flushed first, so that the next start has little to replay.</summary>
@@ -434,6 +435,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         new CacheTrimmer(_context).Register(_services);
         new SpaceReclaimer(_context, _replicaMap).Register(_services);
         new WalBudget(_context, _wal).Register(_services);
+        _services.Every(NodeServices.SecondNs, () => Counters.Transfers.LogTo(_context.Log));
         _health.Register(_services);
         _groupConfigs.Register(_services);
         _replicas.Register(_services);

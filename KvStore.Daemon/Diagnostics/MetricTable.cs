@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
@@ -8,7 +9,7 @@ using static KvStore.Daemon.Diagnostics.SampledMetric;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
-/// The name, help text and source of every metric that is read at a scrape. A new counter is a field of <see cref="Core.Node.Runtime.NodeCounters"/> and
+/// The name, help text and source of every metric that is read at a scrape. A new counter is a field of <see cref="NodeCounters"/> and
 /// one row here. Released names, types and labels must not change.
 /// </summary>
 internal static class MetricTable
@@ -60,6 +61,9 @@ internal static class MetricTable
         Gauge("kvd_partition_role", "Partitions on this node by role.", ["role"], s => s.PartitionsByRole.Select(role => new Series(role.Value, role.Key))),
         Counter("kvd_elections_total", "Elections started by replicas on this node.", s => s.Totals.Sum(c => c.Elections)),
         Counter("kvd_leader_changes_total", "Leader changes seen by replicas on this node.", s => s.Totals.Sum(c => c.LeaderChanges)),
+        Counter("kvd_leader_transfers_total", "Primaries that this node has transferred to another.", ["reason"],
+            s => TransferReasons.All
+                .Select(why => new Series(s.Totals.Sum(c => c.Transfers.TotalOf(why)), why.Label()))),
         Gauge("kvd_replication_lag_entries", "Log entries that a peer's replicas do not have yet, over all partitions that this node leads.", ["peer"],
             PerPeer(peer => peer.Entries)),
         Gauge("kvd_replication_lag_bytes", "Bytes of the log entries that a peer's replicas do not have yet.", ["peer"], PerPeer(peer => peer.Bytes)),

@@ -400,7 +400,7 @@ internal sealed class CorruptReplicaTests
     private static void WithoutRepair(SimCluster cluster) => cluster.Network.IsLost = (_, _, type) => type == PeerFrame.SnapshotBegin;
 
     /// <summary>Writes a node's part of the key's partition to a table of its own and flips a bit in its first block.</summary>
-    private static string CorruptTableOf(SimCluster cluster, int node)
+    public static string CorruptTableOf(SimCluster cluster, int node)
     {
         var disk = cluster.DiskOf(node);
         var store = cluster[node].StoreOf(cluster.PartitionOf(Key))!;

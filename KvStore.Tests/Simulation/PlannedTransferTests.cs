@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -31,7 +32,7 @@ internal sealed class PlannedTransferTests
         Write();
         cluster.World.RunFor(50 * Millisecond);
         var replica = cluster[primary].Replicas.Single(r => r.Id == cluster.PartitionOf(Key));
-        replica.TransferLeadership(new NodeId((ushort)successor));
+        replica.TransferLeadership(new NodeId((ushort)successor), TransferReason.Failback);
         cluster.World.RunFor(4_000 * Millisecond);
         var acknowledged = written.Where(write => write.Reply.Type == FrameType.WriteReply).Select(write => write.Key).ToList();
         cluster.World.RunFor(2_000 * Millisecond);

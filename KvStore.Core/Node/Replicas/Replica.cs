@@ -254,10 +254,7 @@ internal sealed class Replica : IDisposable
 
     public void OnHigherTerm(Term term) => _raft.Observe(term, default, _shard.NowMs);
 
-    public void TransferLeadership(NodeId to)
-    {
-        if (_raft.Configuration.ReplicaOn(to) is { } target) _transfer.TryTo(target);
-    }
+    public void TransferLeadership(NodeId to, TransferReason reason) => _transfer.TryTo(to, reason);
 
     public void OnPeer(NodeId node, bool connected)
     {
@@ -491,6 +488,7 @@ internal sealed class Replica : IDisposable
     private void PublishStatus()
     {
         if (!ReferenceEquals(Status.Configuration, _raft.Configuration)) Status.Configuration = _raft.Configuration;
+        _transfer.Track();
         Status.Publish(new ReplicaState(
             _raft.Role, _raft.Term, _durableTerm, _sender.NodeOf(_raft.Leader), _raft.Log.LastIndex, _raft.Log.LastTerm, _raft.Commit, _raft.Applied,
             _raft.Log.TermAt(_raft.Applied), !_raft.TransferTarget.IsNone, _followers.IsUndecided || _followers.IsAlone, _lastTicks));

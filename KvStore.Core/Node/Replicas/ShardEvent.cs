@@ -2,6 +2,7 @@ using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -83,7 +84,12 @@ public readonly record struct ShardEvent
     public static ShardEvent HigherTerm(PartitionId partition, Term term) => ForReplica(partition, replica => replica.OnHigherTerm(term));
 
     /// <summary>Leadership should move to a node.</summary>
-    public static ShardEvent Transfer(PartitionId partition, NodeId to) => ForReplica(partition, replica => replica.TransferLeadership(to));
+    /// <remarks>The transfer counts as a drain, like that of an operator.</remarks>
+    public static ShardEvent Transfer(PartitionId partition, NodeId to) =>
+        Transfer(partition, to, TransferReason.Drain);
+
+    internal static ShardEvent Transfer(PartitionId partition, NodeId to, TransferReason reason) =>
+        ForReplica(partition, replica => replica.TransferLeadership(to, reason));
 
     /// <summary>The link to a node works again, or it broke, and messages on it may be lost.</summary>
     public static ShardEvent Peer(NodeId node, bool isConnected) => ForShard(shard => shard.NotifyAll(replica => replica.OnPeer(node, isConnected)));

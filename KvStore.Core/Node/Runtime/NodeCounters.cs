@@ -86,6 +86,8 @@ public sealed class NodeCounters
     /// <summary>Leases that this node ended as leader, because they were not renewed in time.</summary>
     public long LeasesExpired;
 
+    internal TransferTally Transfers { get; } = new();
+
     /// <summary>Adjusts the gauges of detached writes. The arguments may be negative.</summary>
     public void AddDetached(int writes, long bytes)
     {

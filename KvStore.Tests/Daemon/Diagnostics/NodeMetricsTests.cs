@@ -217,6 +217,7 @@ public sealed class NodeMetricsTests
             DifferentReplicas = 31,
             NotComparedForNs = 2_500_000_000,
         };
+        counters.Transfers.Add("n2", TransferReason.HungDisk);
         _metrics.ReadSamplesFrom(() => new NodeSample
         {
             Report = Report with { WalBytes = 1 },
@@ -248,6 +249,8 @@ public sealed class NodeMetricsTests
         Series(text, "kvd_partition_role{role=\"primary\"}").ShouldBe("86");
         Series(text, "kvd_elections_total").ShouldBe("7");
         Series(text, "kvd_raft_messages_dropped_total").ShouldBe("28");
+        Series(text, "kvd_leader_transfers_total{reason=\"hung_disk\"}").ShouldBe("1");
+        Series(text, "kvd_leader_transfers_total{reason=\"drain\"}").ShouldBe("0");
         Series(text, "kvd_leader_changes_total").ShouldBe("8");
         Series(text, "kvd_detached_taken_total{cause=\"salvaged\"}").ShouldBe("9");
         Series(text, "kvd_merges_total{result=\"superseded\"}").ShouldBe("30");

@@ -33,6 +33,10 @@ internal sealed class LeaderBalancer(
     /// <summary>The load makes the local syncs slow, and it would do the same to the next leader.</summary>
     private bool IsOnlySaturated => context.Load.IsSaturated && localHealth.Condition.ShouldLead();
 
+    /// <summary>A drain makes each peer fitter, so the balancer transfers the remaining partitions.</summary>
+    private TransferReason UnfitReason =>
+        context.Drained || context.Leaving ? TransferReason.Drain : TransferReason.FitterPeer;
+
     private long TimeoutNs => context.Options.TimeoutNs;
 
     /// <summary>A leader transfer has failed if the target does not lead after this time.</summary>
@@ -87,7 +91,8 @@ internal sealed class LeaderBalancer(
             if (!peers.TryGetValue(voter, out var peer) || !peer.Alive || peer.EchoedNs < claimedNs || peer.Exceptions.Contains(status.Id)) continue;
             var third = ThirdOf(status, peer);
             if (QuorumNeedsSlowDisk(peer, third)) continue;
-            if (IsMuchFitter(peer, third) || ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id);
+            if (IsMuchFitter(peer, third)) Transfer(status.Id, peer.Id, UnfitReason);
+            else if (ReachesMore(peer, third, now)) Transfer(status.Id, peer.Id, TransferReason.CutLink);
 
             // Leadership fails back only to the most preferred node or into a better zone, because the others are equally good.
             else if (_failbacksLeft > 0 && (voter == voters[0] || ZoneAdvantageOf(peer) > 0)
@@ -95,7 +100,8 @@ internal sealed class LeaderBalancer(
             {
                 _failbacksLeft--;
                 _failbacks[status.Id.Value] = (peer, now);
-                Transfer(status.Id, peer.Id);
+                var keepsReplica = context.Topology.ReplicasOf(status.Id).Contains(context.Self);
+                Transfer(status.Id, peer.Id, keepsReplica ? TransferReason.Failback : TransferReason.Move);
                 return;
             }
         }
@@ -197,7 +203,7 @@ internal sealed class LeaderBalancer(
         {
             if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.Exceptions.Contains(status.Id)
                 || !isFit(peer.Condition)) continue;
-            Transfer(status.Id, peer.Id);
+            Transfer(status.Id, peer.Id, TransferReason.HungDisk);
             isAsked = true;
         }
 
@@ -256,8 +262,8 @@ internal sealed class LeaderBalancer(
         third is { Alive: true } && third.Condition.MayLead() && !third.Condition.ShouldLead()
         && ZoneAdvantageOf(peer) > 0 && ZoneAdvantageOf(peer) == ZoneAdvantageOf(third);
 
-    private void Transfer(PartitionId partition, NodeId to) =>
-        replicaMap.ShardOf(partition).Post(ShardEvent.Transfer(partition, to));
+    private void Transfer(PartitionId partition, NodeId to, TransferReason reason) =>
+        replicaMap.ShardOf(partition).Post(ShardEvent.Transfer(partition, to, reason));
 
     private void Campaign(ReplicaStatus status, long delayNs) =>
         replicaMap.ShardOf(status.Id).Post(ShardEvent.LeaderLost(status.Id, delayNs));

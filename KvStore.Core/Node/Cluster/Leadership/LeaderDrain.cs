@@ -24,7 +24,7 @@ internal sealed class LeaderDrain(NodeContext context, ReplicaMap replicaMap, He
             foreach (var node in Successors(held.Status))
             {
                 led = true;
-                held.Shard.Post(ShardEvent.Transfer(held.Id, node));
+                held.Shard.Post(ShardEvent.Transfer(held.Id, node, TransferReason.Drain));
             }
         }
 

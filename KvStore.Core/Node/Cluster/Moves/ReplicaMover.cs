@@ -131,7 +131,7 @@ internal sealed class ReplicaMover(
         _nextTransferNs[held.Id.Value] = context.NowNs + TransferRetryNs;
         var successors = transfer.To.OrderBy(node => heartbeats.ConditionOf(node).SuccessorRank());
         foreach (var node in successors.ThenBy(context.Topology.ZoneRankOf))
-            held.Shard.Post(ShardEvent.Transfer(held.Id, node));
+            held.Shard.Post(ShardEvent.Transfer(held.Id, node, TransferReason.Move));
     }
 
     private PartitionMove Describe(LocalReplica held, RaftConfiguration group, NodeId[] wanted, MoveStep.Wait? wait)

@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
@@ -18,6 +19,7 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
 
     private readonly Dictionary<ReplicaId, long> _corruptUntilMs = [];
     private long _retryAtMs;
+    private (ReplicaId Target, TransferReason Reason) _begun;
 
     /// <summary>Notes that another replica reports corruption, which it repeats with each heartbeat.</summary>
     public void NoteCorrupt(ReplicaId replica)
@@ -26,7 +28,30 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
         status.OtherCorruptUntilNs = shard.NowNs + shard.Context.Options.TimeoutNs;
     }
 
-    public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * SyncMsOf(replica));
+    public bool TryTo(NodeId node, TransferReason reason)
+    {
+        if (raft.Configuration.ReplicaOn(node) is not { } replica || !MayTakeOver(replica)) return false;
+        var syncMs = (int)((shard.Context.SyncNsOf(node) ?? 0) / 1_000_000);
+        if (!raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * syncMs)) return false;
+        _begun = (replica, reason);
+        return true;
+    }
+
+    /// <summary>Counts a transfer if its target is the next leader. Called whenever Raft may have changed.</summary>
+    public void Track()
+    {
+        if (raft.Role == RaftRole.Leader)
+        {
+            // Raft ends a transfer at its timeout. It begins one by itself only when a halted replica must not lead.
+            if (raft.TransferTarget != _begun.Target) _begun = (raft.TransferTarget, TransferReason.Halt);
+        }
+        else if (!_begun.Target.IsNone && !raft.Leader.IsNone)
+        {
+            if (raft.Leader == _begun.Target && raft.Configuration.Find(raft.Leader) is { } leader)
+                shard.Context.Counters.Transfers.Add(shard.Context.NameOf(leader.Node), _begun.Reason);
+            _begun = default;
+        }
+    }
 
     /// <summary>
     /// Reacts to corruption in this replica's store. The replica keeps running, and heartbeats report the corruption until the leader repairs it. A corrupt
@@ -48,11 +73,9 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
         if (raft.Role != RaftRole.Leader || shard.NowMs < _retryAtMs) return false;
         _retryAtMs = shard.NowMs + CorruptRetryMs;
         foreach (var member in raft.Configuration.Voters)
-            if (member.Replica != raft.Self && TryTo(member.Replica)) return true;
+            if (member.Replica != raft.Self && TryTo(member.Node, TransferReason.Corruption)) return true;
         return false;
     }
-
-    private int SyncMsOf(ReplicaId replica) => (int)((shard.Context.SyncNsOf(raft.Configuration.Find(replica)!.Value.Node) ?? 0) / 1_000_000);
 
     private bool MayTakeOver(ReplicaId replica) =>
         raft.TransferTarget.IsNone && _corruptUntilMs.GetValueOrDefault(replica) <= shard.NowMs
