@@ -125,7 +125,7 @@ tests:
           - exp_labels: { severity: page, job: kvd }
             exp_annotations:
               summary: 5 requests per second to kvd fail, more than 1 in 100
-              action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: the message names the limit."
+              action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'refused a request as overloaded' in the logs of the nodes: the message names the limit."
 
   - name: 400 GB are free, and 10 GB go each hour; the other disk loses 1 GB
     interval: 10m

@@ -79,7 +79,7 @@ groups:
           severity: page
         annotations:
           summary: "{{ $value | humanize }} requests per second to {{ $labels.job }} fail, more than 1 in 100"
-          action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: the message names the limit."
+          action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'refused a request as overloaded' in the logs of the nodes: the message names the limit."
 
       - alert: KvdDiskFillsUp
         expr: predict_linear(kvd_free_space_bytes[6h], 2 * 86400) < 0
