@@ -16,7 +16,8 @@ internal sealed class EmulatedNetwork
     /// <summary>The host of this process. The servers have the numbers before it.</summary>
     public const int ClientHost = ServerCluster.Servers;
 
-    private const string Interface = "wire";
+    public const string Interface = "wire";
+
     private const int NewNetwork = 0x40000000;
     private const nuint SetInterface = 0x400454ca;
     private const nuint SetOffload = 0x400454d0;

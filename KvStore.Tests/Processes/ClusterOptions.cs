@@ -1,3 +1,5 @@
+using KvStore.Bench.Processes;
+
 namespace KvStore.Tests.Processes;
 
 /// <summary>How a <see cref="KvdCluster"/> is set up.</summary>
@@ -37,6 +39,9 @@ internal sealed record ClusterOptions
 
     /// <summary>See <see cref="KvdProcess.HasRealSizes"/>.</summary>
     public bool HasRealSizes { get; init; }
+
+    /// <summary>Null if the nodes run on loopback.</summary>
+    public IServerHosts? Hosts { get; init; }
 
     public bool IsSecured { get; init; }
 

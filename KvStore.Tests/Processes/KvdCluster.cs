@@ -1,4 +1,6 @@
+using KvStore.Bench.Peers.Kvd;
 using KvStore.Daemon.Config;
+using KvStore.Protocol.Client;
 using KvStore.Tests.Harness;
 using NUnit.Framework;
 using Shouldly;
@@ -21,7 +23,7 @@ internal sealed class KvdCluster : IDisposable
         _options = options;
         Variables = options.HasFailover ? [] : KvdProcess.LongElectionTimeout.ToDictionary();
         foreach (var (name, value) in options.Variables) Variables[name] = value;
-        Nodes = [.. Enumerable.Range(1, options.Nodes).Select(number => NewNode($"n{number}", options.Program))];
+        Nodes = [.. Enumerable.Range(0, options.Nodes).Select(host => NewNode($"n{host + 1}", host, options.Program))];
         try
         {
             if (options.IsStatic) Configure();
@@ -53,6 +55,13 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
     public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
 
+    /// <summary>Waits until <see cref="Primaries.AreBalanced"/>.</summary>
+    public async Task WaitForBalanceAsync()
+    {
+        await using var client = await KvClient.ConnectAsync(Nodes[0].LocalSocket);
+        await Eventually.HoldsAsync(async () => Primaries.AreBalanced(await client.Admin.TopologyAsync()));
+    }
+
     /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>
     /// <param name="sockets">The local sockets of running nodes.</param>
     /// <param name="options">The options of `cluster init`.</param>
@@ -66,7 +75,7 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Starts another node, which joins. It gets its share of the data later, when all other nodes are up.</summary>
     public void Add(string name)
     {
-        var node = NewNode(name, KvdBinary.Path);
+        var node = NewNode(name, Nodes.Count, KvdBinary.Path);
         Nodes.Add(node);
         node.Start();
         var invitation = Retry(Nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
@@ -164,13 +173,17 @@ internal sealed class KvdCluster : IDisposable
         Directory.Delete(_directory, true);
     }
 
-    private KvdProcess NewNode(string name, string program) => new(name, _directory, Variables)
+    private KvdProcess NewNode(string name, int host, string program) => new(name, DirectoryOf(host), Variables)
     {
+        Address = _options.Hosts?.AddressOf(host) ?? "127.0.0.1",
+        CommandPrefix = _options.Hosts?.CommandPrefix(host) ?? [],
         Program = program,
         HasRealSizes = _options.HasRealSizes,
         ApiPort = _options.HasApi ? KvdBinary.FreePort() : null,
         EtcdPort = _options.HasEtcd ? KvdBinary.FreePort() : null,
     };
+
+    private string DirectoryOf(int host) => _options.Hosts?.DirectoryOf(host) ?? _directory;
 
     private void Bootstrap()
     {

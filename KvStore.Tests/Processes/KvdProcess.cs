@@ -52,7 +52,12 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     /// <summary>Whether the node sees the host's processors, and has WAL segments of the default size.</summary>
     public bool HasRealSizes { get; init; }
 
-    public string Endpoint => $"127.0.0.1:{Port}";
+    public string Address { get; init; } = "127.0.0.1";
+
+    /// <summary>Words in front of the command that run it on another host, under the same process id.</summary>
+    public string[] CommandPrefix { get; init; } = [];
+
+    public string Endpoint => $"{Address}:{Port}";
 
     /// <summary>The executable that the next start runs.</summary>
     public string Program { get; set; } = KvdBinary.Path;
@@ -97,7 +102,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     public async Task<double[]> MetricsAsync(params string[] metrics)
     {
         using var http = new HttpClient();
-        var lines = (await http.GetStringAsync(new Uri($"http://127.0.0.1:{HttpPort}/metrics"))).Split('\n');
+        var lines = (await http.GetStringAsync(new Uri($"http://{Address}:{HttpPort}/metrics"))).Split('\n');
         return [.. metrics.Select(SumOf)];
 
         double SumOf(string metric)
@@ -120,12 +125,16 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     public void Launch(params string[] more)
     {
         if (IsRunning) throw new InvalidOperationException($"{Name} is already running");
-        string[] arguments =
+        string[] command =
         [
-            "run", "--data-dir", DataDirectory, "--listen", Endpoint, "--name", Name,
+            .. CommandPrefix, Program, "run", "--data-dir", DataDirectory, "--listen", Endpoint, "--name", Name,
             .. Flag("--http", HttpPort), .. Flag("--api", ApiPort), .. Flag("--etcd", EtcdPort), .. more,
         ];
-        var start = new ProcessStartInfo(Program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(command[0], command[1..])
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         var number = int.TryParse(Name.AsSpan(1), out var inName) ? inName : 1;
         if (!HasRealSizes) start.Environment[HostSize.Variable] = $"{HostSize.Of(number).Processors}";
 
@@ -213,7 +222,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         _process = null;
     }
 
-    private static string[] Flag(string name, int? port) => port is null ? [] : [name, $"127.0.0.1:{port}"];
+    private string[] Flag(string name, int? port) => port is null ? [] : [name, $"{Address}:{port}"];
 
     private void WaitUntilListening()
     {

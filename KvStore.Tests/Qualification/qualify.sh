@@ -31,6 +31,10 @@ prepare_years() {
 prepare_overload() {
   need_linker
   need_emulation_tools
+  if [[ -n ${KVD_BASELINE:-} ]]; then return; fi
+  need_package_tools
+  need git git
+  released_package 131f7b03
 }
 
 prepare_soak() { need_long_lived_clients; }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
 using System.Text;
@@ -8,9 +9,8 @@ namespace KvStore.Tests.Processes.Etcd;
 /// <summary>A gRPC client that shows its frames. It accepts no data on a stream before <see cref="Resume"/>.</summary>
 internal sealed class RawHttp2 : IDisposable
 {
-    public const byte Data = 0, Reset = 3, GoAway = 7;
-
-    private const byte Headers = 1, Settings = 4, WindowUpdate = 8, EndHeaders = 4, InitialWindow = 4;
+    public const byte Data = 0, Headers = 1, Reset = 3, Settings = 4, GoAway = 7, WindowUpdate = 8;
+    public const byte EndStream = 1, EndHeaders = 4, InitialWindow = 4, HeadBytes = 9;
 
     private readonly TcpClient _client;
 
@@ -18,12 +18,24 @@ internal sealed class RawHttp2 : IDisposable
     public RawHttp2(int port)
     {
         _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000 };
-        _client.GetStream().Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
+        _client.GetStream().Write(Preface);
         Send(Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
         Await(Settings);
     }
 
-    public void Call(byte stream, string method, IMessage request, string token = "")
+    public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+
+    public static void WriteFrame(IBufferWriter<byte> to, byte type, byte flags, int stream, ReadOnlySpan<byte> body)
+    {
+        var head = to.GetSpan(HeadBytes);
+        BinaryPrimitives.WriteInt32BigEndian(head, (body.Length << 8) | type);
+        head[4] = flags;
+        BinaryPrimitives.WriteInt32BigEndian(head[5..], stream);
+        to.Advance(HeadBytes);
+        to.Write(body);
+    }
+
+    public static byte[] HeadersOf(string method, string token)
     {
         string[][] fields =
         [
@@ -31,7 +43,12 @@ internal sealed class RawHttp2 : IDisposable
             ["content-type", "application/grpc"], ["te", "trailers"], ["token", token],
         ];
         var block = fields.Select(field => $"\0{(char)field[0].Length}{field[0]}{(char)field[1].Length}{field[1]}");
-        Send(Headers, EndHeaders, stream, Encoding.ASCII.GetBytes(string.Concat(block)));
+        return Encoding.ASCII.GetBytes(string.Concat(block));
+    }
+
+    public void Call(byte stream, string method, IMessage request, string token = "")
+    {
+        Send(Headers, EndHeaders, stream, HeadersOf(method, token));
         Send(Data, 0, stream, [0, 0, 0, 0, (byte)request.CalculateSize(), .. request.ToByteArray()]);
     }
 
@@ -40,7 +57,7 @@ internal sealed class RawHttp2 : IDisposable
     /// <summary>Returns the stream of the next frame of a type. Throws if the connection ends first.</summary>
     public int Await(byte type)
     {
-        var head = new byte[9];
+        var head = new byte[HeadBytes];
         do
         {
             _client.GetStream().ReadExactly(head);
@@ -52,6 +69,10 @@ internal sealed class RawHttp2 : IDisposable
 
     public void Dispose() => _client.Dispose();
 
-    private void Send(byte type, byte flags, byte stream, byte[] body) =>
-        _client.GetStream().Write([0, 0, checked((byte)body.Length), type, flags, 0, 0, 0, stream, .. body]);
+    public void Send(byte type, byte flags, byte stream, byte[] body)
+    {
+        var frame = new ArrayBufferWriter<byte>();
+        WriteFrame(frame, type, flags, stream, body);
+        _client.GetStream().Write(frame.WrittenSpan);
+    }
 }

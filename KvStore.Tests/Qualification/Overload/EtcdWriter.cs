@@ -1,36 +1,194 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Net.Sockets;
+using System.Text;
+using System.Threading.Channels;
 using Google.Protobuf;
-using Grpc.Core;
 using KvStore.Tests.Processes.Etcd;
+using static KvStore.Tests.Processes.Etcd.RawHttp2;
 
 namespace KvStore.Tests.Qualification.Overload;
 
-/// <summary>Sends puts to the etcd listener, which has only strong writes.</summary>
-internal sealed class EtcdWriter(EtcdClient etcd) : IHeavyWriter
+/// <summary>
+/// Sends puts to the etcd listener, which has only strong writes. As Go's client does, it opens each stream at once, on
+/// one connection, and sends their data in turns. The libraries of .NET need more time for a refusal than the node.
+/// </summary>
+internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWriter
 {
     /// <summary>Its keys have this prefix, which etcd's clients do not see.</summary>
     public const string Keyspace = "{etcd}";
 
-    public static async Task<IHeavyWriter> ConnectAsync(string url, string token, string secret) =>
-        new EtcdWriter(await new EtcdClient(url, new() { EnableMultipleHttp2Connections = true })
-            .LogInAsync(token, secret));
+    private const int GrpcHeadBytes = 5, MaxFrameBytes = 16 << 10, FirstWindow = 65_535;
+    private const byte Ping = 6, Ack = 1, HeaderTableSize = 1, MaxStreams = 3;
 
-    public async Task<string> PutAsync(string key, byte[] value)
+    private readonly Lock _gate = new();
+    private readonly Channel<bool> _wakeUp = Channel.CreateBounded<bool>(1);
+    private readonly Queue<Put> _unopened = new(), _sending = new();
+    private readonly Dictionary<int, Put> _open = [];
+    private ArrayBufferWriter<byte> _output = new();
+    private int _lastId = -1, _maxStreams, _window = FirstWindow, _streamWindow = FirstWindow;
+    private bool _isClosed;
+
+    public static async Task<IHeavyWriter> ConnectAsync(Target target)
+    {
+        var port = target.Node.EtcdPort!.Value;
+        using var etcd = new EtcdClient($"http://{target.Node.Address}:{port}");
+        if (target.Secret is { } secret) await etcd.LogInAsync(Target.TokenName, secret);
+        var link = new NetworkStream(await target.OpenAsync(port), ownsSocket: true);
+        var writer = new EtcdWriter(link, HeadersOf("KV/Put", etcd.Token ?? ""));
+        writer._output.Write(Preface);
+
+        // Without a table, each response has the text of its status.
+        writer.Write(Settings, 0, 0, [0, HeaderTableSize, 0, 0, 0, 0]);
+        writer.Write(WindowUpdate, 0, 0, [0x7f, 0, 0, 0]);
+        _ = writer.SendAsync();
+        _ = writer.ReceiveAsync();
+        return writer;
+    }
+
+    public Task<string> PutAsync(string key, byte[] value)
     {
         var put = EtcdClient.Put(key[Keyspace.Length..]);
         put.Value = UnsafeByteOperations.UnsafeWrap(value);
-        try
+        var message = new byte[GrpcHeadBytes + put.CalculateSize()];
+        BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), message.Length - GrpcHeadBytes);
+        put.WriteTo(message.AsSpan(GrpcHeadBytes));
+        var call = new Put { Rest = message };
+        lock (_gate)
         {
-            await etcd.SendAsync(put);
-            return IHeavyWriter.Acknowledged;
+            if (_isClosed) return Task.FromResult("not sent");
+            _unopened.Enqueue(call);
         }
-        catch (RpcException failure)
+
+        _wakeUp.Writer.TryWrite(true);
+        return call.Task;
+    }
+
+    public void Dispose() => link.Dispose();
+
+    private static string FailureIn(ReadOnlySpan<byte> fields) =>
+        fields.IndexOf("etcdserver: too many requests"u8) >= 0 ? IHeavyWriter.Refused
+            : string.Concat(Encoding.ASCII.GetString(fields).Split("grpc-message")[^1].Where(letter => letter >= ' '));
+
+    private async Task SendAsync()
+    {
+        var full = new ArrayBufferWriter<byte>();
+        do
         {
-            return failure.Status
-                is { StatusCode: StatusCode.ResourceExhausted, Detail: "etcdserver: too many requests" }
-                ? IHeavyWriter.Refused
-                : $"{failure.StatusCode}: {failure.Status.Detail}";
+            lock (_gate)
+            {
+                WriteCalls();
+                (full, _output) = (_output, full);
+            }
+
+            if (full.WrittenCount > 0) await link.WriteAsync(full.WrittenMemory);
+            full.ResetWrittenCount();
+        }
+        while (await _wakeUp.Reader.WaitToReadAsync() && _wakeUp.Reader.TryRead(out _));
+    }
+
+    private void WriteCalls()
+    {
+        WriteData();
+        while (_open.Count < _maxStreams && _unopened.TryDequeue(out var call))
+        {
+            (call.Id, call.Window) = (_lastId += 2, _streamWindow);
+            _open.Add(call.Id, call);
+            Write(Headers, EndHeaders, call.Id, headers);
+            _sending.Enqueue(call);
+            WriteData();
         }
     }
 
-    public void Dispose() => etcd.Dispose();
+    private void WriteData()
+    {
+        while (_window > 0 && _sending.TryDequeue(out var call))
+        {
+            if (call.Task.IsCompleted) continue;
+            var bytes = Math.Min(Math.Min(call.Rest.Length, MaxFrameBytes), Math.Min(call.Window, _window));
+            Write(Data, bytes == call.Rest.Length ? EndStream : default, call.Id, call.Rest.Span[..bytes]);
+            (call.Rest, call.Window, _window) = (call.Rest[bytes..], call.Window - bytes, _window - bytes);
+            if (call is { Rest.IsEmpty: false, Window: > 0 }) _sending.Enqueue(call);
+        }
+    }
+
+    private void Write(byte type, byte flags, int stream, ReadOnlySpan<byte> body) =>
+        WriteFrame(_output, type, flags, stream, body);
+
+    private async Task ReceiveAsync()
+    {
+        var (head, body) = (new byte[HeadBytes], new byte[MaxFrameBytes]);
+        await using var input = new BufferedStream(link, 64 << 10);
+        try
+        {
+            while (true)
+            {
+                await input.ReadExactlyAsync(head);
+                var length = BinaryPrimitives.ReadInt32BigEndian(head) >> 8;
+                await input.ReadExactlyAsync(body.AsMemory(0, length));
+                var stream = BinaryPrimitives.ReadInt32BigEndian(head.AsSpan(5));
+                lock (_gate) Receive(type: head[3], flags: head[4], stream, body.AsSpan(0, length));
+            }
+        }
+        finally
+        {
+            _wakeUp.Writer.Complete();
+            lock (_gate)
+            {
+                _isClosed = true;
+                foreach (var call in _open.Values.Concat(_unopened)) call.SetResult("the connection was closed");
+            }
+        }
+    }
+
+    private void Receive(byte type, byte flags, int stream, ReadOnlySpan<byte> body)
+    {
+        var call = _open.GetValueOrDefault(stream);
+        switch (type)
+        {
+            case Settings when flags != Ack:
+                for (; !body.IsEmpty; body = body[6..])
+                {
+                    if (body[1] == MaxStreams) _maxStreams = BinaryPrimitives.ReadInt32BigEndian(body[2..]);
+                    if (body[1] == InitialWindow) _streamWindow = BinaryPrimitives.ReadInt32BigEndian(body[2..]);
+                }
+
+                Write(Settings, Ack, 0, []);
+                break;
+            case Ping:
+                Write(Ping, Ack, 0, body);
+                break;
+            case WindowUpdate when stream == 0:
+                _window += BinaryPrimitives.ReadInt32BigEndian(body);
+                break;
+            case WindowUpdate when call is { Rest.IsEmpty: false }:
+                if (call.Window == 0) _sending.Enqueue(call);
+                call.Window += BinaryPrimitives.ReadInt32BigEndian(body);
+                break;
+            case Headers when call is not null && (flags & EndStream) != 0:
+                End(call, body.IndexOf("grpc-status\u00010"u8) >= 0 ? IHeavyWriter.Acknowledged : FailureIn(body));
+                break;
+            case Reset when call is not null:
+                End(call, $"reset with the code {body[^1]}");
+                break;
+        }
+
+        if (type is Settings or Ping or WindowUpdate || _unopened.Count > 0) _wakeUp.Writer.TryWrite(true);
+    }
+
+    private void End(Put call, string answer)
+    {
+        _open.Remove(call.Id);
+        call.SetResult(answer);
+    }
+
+    private sealed class Put() : TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public int Id { get; set; }
+
+        public int Window { get; set; }
+
+        /// <summary>The unsent part of the request.</summary>
+        public ReadOnlyMemory<byte> Rest { get; set; }
+    }
 }

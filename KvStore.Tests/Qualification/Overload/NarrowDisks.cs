@@ -17,13 +17,17 @@ internal sealed class NarrowDisks(KvdCluster cluster) : IDisposable
         return 0;
     }
 
+    /// <summary>Creates the emulators' mount namespace, without the disks. An open descriptor keeps it alive.</summary>
+    public static void PrepareEmulators()
+    {
+        using var outside = new BackgroundProcess("unshare", "--mount", "sh", "-c", "echo $$; exec sleep 1d");
+        Environment.SetEnvironmentVariable(
+            "KVD_BENCH_FIRST_MOUNTS", $"{Libc.Open($"/proc/{outside.Pids()[0]}/ns/mnt", 0)}");
+    }
+
     /// <summary>Call it before the nodes start.</summary>
     public async Task MountAsync()
     {
-        // The emulators enter a mount namespace without the disks. An open descriptor keeps it alive.
-        using (var outside = new BackgroundProcess("unshare", "--mount", "sh", "-c", "echo $$; exec sleep 1d"))
-            Environment.SetEnvironmentVariable(
-                "KVD_BENCH_FIRST_MOUNTS", $"{Libc.Open($"/proc/{outside.Pids()[0]}/ns/mnt", 0)}");
         foreach (var node in cluster.Nodes)
         {
             _disks.Add(new EmulatedDisk(node.DataDirectory));

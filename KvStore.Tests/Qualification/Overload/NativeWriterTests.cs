@@ -1,4 +1,3 @@
-using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -11,7 +10,7 @@ internal sealed class NativeWriterTests
     public async Task A_caller_that_has_awaited_one_answer_can_block_on_the_next()
     {
         var key = SharedCluster.Prefix;
-        using var writer = await NativeWriter.ConnectAsync(SharedCluster.Open.Nodes[0], token: null, WriteMode.Strong);
+        using var writer = await NativeWriter.ConnectAsync(new Target(SharedCluster.Open.Nodes[0]));
         (await writer.PutAsync(key, [1]).ConfigureAwait(false)).ShouldBe(IHeavyWriter.Acknowledged);
         PutAndBlock().ShouldBe(IHeavyWriter.Acknowledged);
 

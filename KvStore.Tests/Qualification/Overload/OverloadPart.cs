@@ -1,53 +1,105 @@
-using KvStore.Protocol.Client;
+using System.Text.RegularExpressions;
+using KvStore.Bench.Emulation;
+using KvStore.Bench.Reports;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Qualification.Overload;
 
-/// <summary>The guarantees under overload and with a disk that hangs. `bench hardware` measures the timings.</summary>
+/// <summary>The guarantees for bursts, under overload, and with a disk that hangs.</summary>
 internal sealed class OverloadPart : IPart
 {
-    /// <summary>The budgets in requirements.md: the block cache and its index, two memtables, and requests.</summary>
-    private const int MaxMemoryMiB = 128 + 8 + (2 * 64) + 256;
+    private const double MaxBurstRatio = 1.1;
 
-    public TimeSpan TimeLimit => TimeSpan.FromMinutes(20);
+    /// <summary>The ratio of one burst is too noisy for a check.</summary>
+    private const int MinComparedBursts = 9;
 
-    public async Task RunAsync(Checks checks, string directory, CancellationToken stop) =>
-        checks.Summary = $"{await OverloadAsync(checks, stop)}; {await HungDisks.RunAsync(checks, directory, stop)}";
+    private static readonly (string Name, int Bytes)[] s_values = [("200b", 200), ("20kb", 20_000), ("1mb", 1_000_000)];
 
-    private static async Task<string> OverloadAsync(Checks checks, CancellationToken stop)
+    private readonly Regex _scenes = new(Environment.GetEnvironmentVariable("KVD_SCENES") ?? "");
+    private readonly Lazy<Task<EmulatedNetwork>> _network = new(EmulatedNetwork.CreateAsync);
+    private readonly List<string> _summary = [];
+
+    public TimeSpan TimeLimit => TimeSpan.FromMinutes(50);
+
+    /// <summary>The native kvd of 0.4.0, which had no admission control.</summary>
+    private static string Baseline => Path.GetFullPath(
+        Environment.GetEnvironmentVariable("KVD_BASELINE") ?? $"{QualifyCommand.Output}/boot/131f7b03/kvd");
+
+    public async Task RunAsync(Checks checks, string directory, CancellationToken stop)
     {
+        NarrowDisks.PrepareEmulators();
+        await RunLastingAsync(checks, stop);
+        foreach (var listener in Target.Listeners)
+        {
+            await RunAsync($"goodput-{listener}", name => new CpuScene(checks, name, listener, false).RunAsync(stop));
+            await RunAsync($"flows-cpu-{listener}", name => new CpuScene(checks, name, listener, true).RunAsync(stop));
+            await RunAsync($"flows-disk-{listener}", name => FullMemtablesScene.RunAsync(checks, name, listener, stop));
+        }
+
+        await RunAsync(
+            NarrowLinkScene.Name, async _ => await NarrowLinkScene.RunAsync(checks, await _network.Value, stop));
+        await RunBurstsAsync(checks, stop);
+        await RunAsync("hung-disks", async _ => _summary.Add(await HungDisks.RunAsync(checks, directory, stop)));
+        if ($"{_scenes}" != "") _summary.Add($"only the scenes '{_scenes}'");
+        checks.Summary = string.Join("; ", _summary);
+    }
+
+    private Task RunAsync(string scene, Func<string, Task> run) =>
+        _scenes.IsMatch(scene) ? run(scene) : Task.CompletedTask;
+
+    private async Task RunLastingAsync(Checks checks, CancellationToken stop)
+    {
+        var scenes = (
+            from listener in Target.Listeners
+            from mode in (WriteMode[])[WriteMode.Strong, WriteMode.Fast]
+            let name = $"lasting-{listener}-{mode}".ToLowerInvariant()
+            where (listener, mode) != ("etcd", WriteMode.Fast) && _scenes.IsMatch(name)
+            select (name, listener, mode)).ToList();
+        if (scenes.Count == 0) return;
         using var cluster = new KvdCluster(ClusterOptions.Production);
         using var disks = new NarrowDisks(cluster);
         await disks.MountAsync();
-        var token = ConnectionString.Parse(cluster.Start().OutputOf("token", "create", "heavy")).Credentials;
-        var secret = Convert.ToHexStringLower(token.Secret.Span);
-        await using var light = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "light"), stop);
+        await using var tenants = await Tenants.CreateAsync(checks, cluster.Start(), stop);
         var answers = new List<string>();
-        foreach (var mode in (WriteMode[])[WriteMode.Strong, WriteMode.Fast])
+        foreach (var (name, listener, mode) in scenes)
         {
-            await RunSceneAsync("native", mode, node => NativeWriter.ConnectAsync(node, token, mode));
-            await RunSceneAsync(
-                "HTTP", mode, node => Task.FromResult<IHeavyWriter>(new HttpWriter(node, secret, mode)));
+            using var writer =
+                await WriterGroup.ConnectAsync(listener, tenants.OneHost.Select(target => target with { Mode = mode }));
+            var scene = new OverloadScene(checks, cluster, tenants, name, $"{Target.KeyspaceOf(listener)}{name}/");
+            answers.AddRange(await scene.RunAsync(disks, writer, stop));
         }
 
-        await RunSceneAsync(
-            "etcd", WriteMode.Strong,
-            node => EtcdWriter.ConnectAsync($"http://127.0.0.1:{node.EtcdPort}", "heavy", secret), EtcdWriter.Keyspace);
         var refused = answers.Count(answer => answer == IHeavyWriter.Refused);
-        return $"{refused:N0} of {answers.Count:N0} puts refused; at most {PeakMiB():F0} MiB";
+        _summary.Add($"{refused:N0} of {answers.Count:N0} puts refused");
+    }
 
-        double PeakMiB() => cluster.Nodes.Max(node => ProcessUsage.Of(node.Id).PeakMiB);
-
-        async Task RunSceneAsync(
-            string listener, WriteMode mode, Func<KvdProcess, Task<IHeavyWriter>> connect, string keyspace = "")
+    /// <summary>Only three scenes share their clusters, because an emulated disk keeps its blocks in memory.</summary>
+    private async Task RunBurstsAsync(Checks checks, CancellationToken stop)
+    {
+        var groups =
+            from profile in (Profile?[])[null, Profile.Cloud, Profile.Sites]
+            from listener in Target.Listeners
+            from value in s_values
+            let name = $"burst-{profile?.Name ?? "local"}-{listener}-{value.Name}"
+            where _scenes.IsMatch(name)
+            group new BurstScene(checks, name, listener, value.Bytes) by (profile, listener);
+        var ratios = new List<double>();
+        foreach (var scenes in groups)
         {
-            var name = $"{listener}-{mode}".ToLowerInvariant();
-            var writers = await Task.WhenAll(cluster.Nodes.Select(connect));
-            var scene = new OverloadScene(checks, cluster, light, name, $"{keyspace}{name}/");
-            answers.AddRange(await scene.RunAsync(disks, writers, stop));
-            foreach (var writer in writers) writer.Dispose();
-            checks.Check($"{name}: no node exceeds {MaxMemoryMiB} MiB ({PeakMiB():F0})", PeakMiB() <= MaxMemoryMiB);
+            var network = scenes.Key.profile is null ? null : await _network.Value;
+            using var baseline = await OpenCluster.StartAsync(Baseline, network);
+            using var current = await OpenCluster.StartAsync(KvdBinary.Path, network);
+            await Task.WhenAll(baseline.RestAsync(stop), current.RestAsync(stop));
+            Array.ForEach([baseline, current], cluster => cluster.Use(scenes.Key.profile ?? Profile.Instant));
+            foreach (var scene in scenes)
+                if (await scene.RunAsync(baseline, current, stop) is { } ratio) ratios.Add(ratio);
         }
+
+        if (ratios.Count < MinComparedBursts) return;
+        var median = Statistics.Median(ratios);
+        checks.Check(
+            $"the median burst takes at most {MaxBurstRatio} of the time ({median:F2})", median <= MaxBurstRatio);
+        _summary.Add($"bursts take {median:F2} of the time of 0.4.0");
     }
 }

@@ -1,0 +1,77 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using KvStore.Tests.Processes;
+
+namespace KvStore.Tests.Qualification.Overload;
+
+/// <summary>
+/// Small puts arrive at twice the rate that a closed loop reaches. The nodes share one processor, and the generator
+/// has the others, so that its work does not count against them.
+/// </summary>
+internal sealed class CpuScene(Checks checks, string name, string listener, bool hasManyFlows)
+{
+    private const int Seconds = 20;
+
+    /// <summary>Refusals begin after a deadline, and then the queue has to drain.</summary>
+    private const int OnsetSeconds = 8;
+
+    private const int Keys = 20_000;
+    private const double MinGoodput = 0.8;
+
+    private readonly byte[] _value = RandomNumberGenerator.GetBytes(200);
+    private readonly string _prefix = Target.KeyspaceOf(listener);
+
+    /// <summary>The native listener needs more puts in flight to reach its capacity.</summary>
+    private int Clients => listener == "native" ? 3000 : 300;
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var self = Process.GetCurrentProcess();
+        var all = (long)self.ProcessorAffinity;
+        var first = all & -all;
+        if (all == first) throw new InvalidOperationException($"{name} needs two processors");
+        using var cluster = new KvdCluster(ClusterOptions.Production);
+        try
+        {
+            // The nodes inherit the affinity.
+            Pin(first);
+            cluster.Start();
+            Pin(all - first);
+            await cluster.WaitForBalanceAsync();
+            await MeasureAsync(cluster, stop);
+        }
+        finally
+        {
+            Pin(all);
+        }
+    }
+
+    /// <summary>taskset fails if a thread ends meanwhile.</summary>
+    private static void Pin(long processors) => Eventually.Holds(
+        () => new ProcessRunner("taskset", ["-ap", $"{processors:x}", $"{Environment.ProcessId}"]).Run(),
+        result => result.ExitCode == 0);
+
+    private async Task MeasureAsync(KvdCluster cluster, CancellationToken stop)
+    {
+        await using var tenants = await Tenants.CreateAsync(checks, cluster, stop);
+        var targets = (hasManyFlows ? tenants.ManyHosts : tenants.OneHost).ToList();
+        using var writer = await WriterGroup.ConnectAsync(
+            listener, targets.Select(target => target with { Pipelines = Clients / targets.Count }));
+        var warmUp = await PutLoad.ClosedLoopAsync(Keys, Clients, PutAsync, stop);
+        var closed = await PutLoad.ClosedLoopAsync((int)(5 * Keys / warmUp.Seconds), Clients, PutAsync, stop);
+        var capacity = closed.Goodput(0, closed.Seconds);
+        checks.Check($"{name}: a closed loop succeeds ({capacity:F0} puts/s)", closed.Failures == 0, closed.Tally);
+
+        var open = await tenants.RunAsync(
+            name, _prefix, Seconds, () => PutLoad.OpenLoopAsync((int)(2 * capacity), Seconds, PutAsync, stop), stop);
+        checks.Check($"{name}: the generator lags by less than a second ({open.MaxLag:F2} s)", open.MaxLag < 1);
+        var (whole, late) = (open.Goodput(0, Seconds) / capacity, open.Goodput(OnsetSeconds, Seconds) / capacity);
+        var figures = $"{whole:F2} in the whole run, {late:F2} after {OnsetSeconds} s";
+        if (hasManyFlows) checks.Check($"{name}: heavy writes go on ({figures})", late > 0);
+        else checks.Check($"{name}: the goodput stays at {MinGoodput} of the capacity ({figures})", late >= MinGoodput);
+        var eachSecond = Enumerable.Range(0, Seconds).Select(second => open.Goodput(second, second + 1) / capacity);
+        checks.Log($"{name}: in each second: {string.Join(' ', eachSecond.Select(share => $"{share:F1}"))}");
+
+        Task<string> PutAsync(int number) => writer.PutAsync($"{_prefix}heavy/{number % Keys}", _value);
+    }
+}
