@@ -63,5 +63,6 @@ internal sealed class CommonOptions
     }
 
     public StoreCatalog Catalog(ParseResult arguments) => new(
-        arguments.GetValue(DataParent)!, arguments.GetValue(FirstPort), arguments.GetValue(Partitions), arguments.GetValue(Kvd));
+        arguments.GetValue(DataParent)!, arguments.GetValue(FirstPort), arguments.GetValue(Partitions),
+        arguments.GetValue(Kvd), arguments.GetValue(Quick));
 }

@@ -1,5 +1,4 @@
 using KvStore.Bench.Emulation;
-using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
@@ -16,7 +15,7 @@ internal sealed class FleetRun(StoreCatalog stores, FleetReport report, bool isQ
     public async Task RunAsync(string store, string[] parts, string[] listeners, Steps steps)
     {
         await using ServerCluster cluster = await stores.CreateForFleetAsync(store, cancellation);
-        await StartAsync(cluster);
+        await cluster.StartAsync(cancellation);
         foreach (Target target in Target.AllOf(cluster).Where(target => target.IsAmong(listeners)))
         {
             await using var clients = new ClientGroup(target, cancellation);
@@ -34,16 +33,9 @@ internal sealed class FleetRun(StoreCatalog stores, FleetReport report, bool isQ
         await hosts.StartAsync(ServerCluster.Servers);
         await using ServerCluster cluster = await stores.CreateForFleetAsync(store, cancellation);
         cluster.Hosts = hosts;
-        await StartAsync(cluster);
+        await cluster.StartAsync(cancellation);
         IReadOnlyList<Cost> costs = await SitesScenario.MeasureAsync(cluster, hosts, Size(250), cancellation);
         report.Add(Target.AllOf(cluster)[0].Name, costs);
-    }
-
-    private async Task StartAsync(ServerCluster cluster)
-    {
-        await cluster.StartAsync(cancellation);
-        if (cluster is KvdCluster kvd && !isQuick)
-            await kvd.WaitForBalanceAsync(cancellation);
     }
 
     /// <summary>The fleet grows from step to step, so that each client connects once.</summary>

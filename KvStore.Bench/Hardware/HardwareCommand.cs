@@ -61,7 +61,6 @@ internal sealed class HardwareCommand
         IEnumerable<string> stores = arguments.GetValue(_common.Stores)!;
         await TakeTurnsAsync(OfSmallStore, (store, parts) => run.WithClusterAsync(store, async bed =>
         {
-            await bed.WaitForBalanceAsync();
             if (parts.Contains("latency"))
                 await LatencyPart.RunAsync(bed);
             if (parts.Contains("round-trips"))

@@ -60,7 +60,7 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// Starts every server that does not run and returns when all answer. Throws
     /// <see cref="ServerStartException"/> if one ends or the timeout expires.
     /// </summary>
-    public async Task StartAsync(CancellationToken cancellation)
+    public virtual async Task StartAsync(CancellationToken cancellation)
     {
         for (int server = 0; server < Size; server++)
             Add(server);

@@ -6,7 +6,7 @@ using KvStore.Core.Ring;
 namespace KvStore.Bench.Processes;
 
 /// <summary>The stores that can be measured, by name. Each gets ports of its own from a common first one.</summary>
-internal sealed class StoreCatalog(string dataParent, int firstPort, int partitions, string? kvdPath)
+internal sealed class StoreCatalog(string dataParent, int firstPort, int partitions, string? kvdPath, bool isQuick)
 {
     private const int PortsPerStore = 10;
 
@@ -23,10 +23,18 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     /// <param name="isSecured">Whether all connections use TLS.</param>
     public ServerCluster Create(string name, bool hasApi = false, bool isSecured = false) => name switch
     {
-        "kvd" => new KvdCluster(Kvd, dataParent, firstPort, partitions) { HasApi = hasApi, IsSecured = isSecured },
+        "kvd" => new KvdCluster(Kvd, dataParent, firstPort, partitions)
+        {
+            HasApi = hasApi,
+            IsSecured = isSecured,
+            StartsBalanced = !isQuick,
+        },
         "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore, isSecured),
         "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore), isSecured),
-        KvdCluster.EtcdName => new KvdCluster(Kvd, dataParent, firstPort + (5 * PortsPerStore), partitions, name: name),
+        KvdCluster.EtcdName => new KvdCluster(Kvd, dataParent, firstPort + (5 * PortsPerStore), partitions, name: name)
+        {
+            StartsBalanced = !isQuick,
+        },
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),
     };
 
@@ -43,11 +51,16 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     }
 
     /// <summary>A kvd cluster that can run beside the first. It takes the ports of etcd.</summary>
-    public KvdCluster CreateSecondKvd() => new(Kvd, dataParent, firstPort + PortsPerStore, partitions);
+    public KvdCluster CreateSecondKvd() =>
+        new(Kvd, dataParent, firstPort + PortsPerStore, partitions) { StartsBalanced = !isQuick };
 
     /// <summary>A cluster of another build of kvd, which can run beside all stores.</summary>
     public KvdCluster CreateBaseline(KvdBinary binary, bool isSecured) =>
-        new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName) { IsSecured = isSecured };
+        new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName)
+        {
+            IsSecured = isSecured,
+            StartsBalanced = !isQuick,
+        };
 
     /// <summary>A kvd cluster with etcd listeners.</summary>
     /// <param name="slot">Which tens of the ports it takes, from 0 to 5. etcd has 1, and Redis has 2.</param>
@@ -57,12 +70,17 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
         {
             HasEtcdListener = true,
             IsSecured = isSecured,
+            StartsBalanced = !isQuick,
         };
 
     /// <summary>kvd clusters that run at once, each with the default number of partitions for its size. They take the ports of all stores.</summary>
     public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<(int Nodes, int Clusters)> sizes) => sizes.Select((size, i) =>
     {
         int port = firstPort + (2 * sizes.Take(i).Sum(static other => other.Nodes));
-        return new KvdCluster(Kvd, dataParent, port, Topology.PartitionsFor(size.Nodes / size.Clusters), size.Nodes) { Clusters = size.Clusters };
+        return new KvdCluster(Kvd, dataParent, port, Topology.PartitionsFor(size.Nodes / size.Clusters), size.Nodes)
+        {
+            Clusters = size.Clusters,
+            StartsBalanced = !isQuick,
+        };
     });
 }

@@ -45,6 +45,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>With more than one, the nodes form so many separate open clusters of equal size, among which the clients split their keys.</summary>
     public int Clusters { get; init; } = 1;
 
+    /// <summary>Whether the first start waits for balanced primaries, which may take ten seconds.</summary>
+    public required bool StartsBalanced { get; init; }
+
     /// <summary>Whether the cluster requires TLS and a token.</summary>
     public bool IsSecured { get; init; }
 
@@ -128,14 +131,25 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         },
     };
 
-    /// <summary>Waits until each partition has its preferred primary. In a new cluster, one node may lead most.</summary>
+    /// <summary>Waits until <see cref="Primaries.AreBalanced"/>.</summary>
     public async Task WaitForBalanceAsync(CancellationToken cancellation)
     {
-        await using KvClient client = await ConnectAsync(cancellation);
-        await WaitUntilAsync(async stop => IsBalanced(await client.Admin.TopologyAsync(cancellation: stop)), cancellation);
+        foreach (int[] group in Groups)
+        {
+            KvClientOptions options = ClientOptions with { Endpoints = [.. group.Select(Endpoint)] };
+            await using KvClient client = await KvClient.ConnectAsync(options, cancellation);
+            await WaitUntilAsync(
+                async stop => Primaries.AreBalanced(await client.Admin.TopologyAsync(cancellation: stop)),
+                cancellation);
+        }
+    }
 
-        static bool IsBalanced(TopologyReply topology) =>
-            topology.Leaders.Index().All(leader => leader.Item == topology.ReplicasOf(leader.Index)[0]);
+    public override async Task StartAsync(CancellationToken cancellation)
+    {
+        bool isNew = !_initialised;
+        await base.StartAsync(cancellation);
+        if (isNew && StartsBalanced)
+            await WaitForBalanceAsync(cancellation);
     }
 
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
