@@ -3,6 +3,7 @@ using System.Text;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Daemon.Etcd.Transport;
@@ -32,11 +33,39 @@ internal sealed class GrpcExchange : EtcdExchange
         fields.GrpcStatus = failure is null ? "0" : $"{(int)failure.Code}";
         if (failure?.Code == GrpcCode.Unimplemented) fields.GrpcAcceptEncoding = "identity";
         if (failure is not null) fields.GrpcMessage = PercentEncoded(failure.Message);
-        return default;
+
+        // An unknown method may be a stream, whose client waits for the status. A caller without a slot may hold none.
+        var awaitsRequest = failure is { Code: not GrpcCode.Unimplemented } && !IsStream && Connection.HasSlot;
+        return awaitsRequest ? SkipRequestAsync() : default;
     }
 
     private static string PercentEncoded(string text) => !text.AsSpan().ContainsAnyExceptInRange(' ', '~') && !text.Contains('%') ? text :
         string.Concat(Encoding.UTF8.GetBytes(text).Select(letter => letter is >= 0x20 and <= 0x7e and not (byte)'%' ? $"{(char)letter}" : $"%{letter:X2}"));
+
+    /// <summary>
+    /// Discards the rest of a failed call's request. Kestrel resets a stream that ends before its request, and visits
+    /// all such streams after each frame, so thousands of them stall the connection. It forgets a stream after five
+    /// seconds, and closes the whole connection if data for it comes later.
+    /// </summary>
+    private async ValueTask SkipRequestAsync()
+    {
+        try
+        {
+            if (Http.Body.TryRead(out var read)) Http.Body.AdvanceTo(read.Buffer.End);
+            if (read.IsCompleted) return;
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(Connection.Closing);
+            end.CancelAfter(Limits.StalledConnectionMs);
+            while (!read.IsCompleted)
+            {
+                read = await Http.Body.ReadAsync(end.Token);
+                Http.Body.AdvanceTo(read.Buffer.End);
+            }
+        }
+        catch (Exception cause) when (cause is OperationCanceledException or IOException)
+        {
+            // The client has left or stalls, or the node ends the connection.
+        }
+    }
 
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, long laterBytes = 0)
     {
