@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Wire;
@@ -15,6 +16,7 @@ internal sealed class ApiConnection : ClientConnection, ICaller
 
     private volatile Phase _phase;
     private (long Bytes, long AtNs) _arrived;
+    private StandingQueue _pipeline;
     private (long Bytes, long SinceMs) _sent = (0, Environment.TickCount64);
 
     public ApiConnection(AcceptedConnection accepted)
@@ -63,11 +65,17 @@ internal sealed class ApiConnection : ClientConnection, ICaller
         base.OnRequest();
     }
 
-    /// <summary>Returns how long the current request has waited at least, behind pipelined ones.</summary>
-    public long MeasureWaitNs(long nowNs)
+    /// <summary>Whether the pipeline is overloaded, and the current request has waited too long in it.</summary>
+    public bool TryShed(long targetNs, long nowNs)
     {
-        if (Link.Receiver.BytesConsumed > _arrived.Bytes) _arrived = (Link.Receiver.CountArrived(), nowNs);
-        return nowNs - _arrived.AtNs;
+        // All requests within the bytes that had arrived at some time have waited at least since then.
+        if (Link.Receiver.BytesConsumed > _arrived.Bytes)
+        {
+            if (nowNs - _arrived.AtNs <= targetNs) _pipeline.OnDrained();
+            _arrived = (Link.Receiver.CountArrived(), nowNs);
+        }
+
+        return _pipeline.TryShed(nowNs - _arrived.AtNs, targetNs, nowNs);
     }
 
     /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
@@ -31,7 +32,7 @@ internal static class ApiErrors
 
     public static KvException Invalid(string message, string advice = "") => new(KvError.InvalidRequest, message) { Advice = advice };
 
-    public static KvException NoMemory() => new(KvError.Overloaded, "requests and responses of the client's host take too much of this node's memory");
+    public static KvException NoMemory() => new(KvError.Overloaded, OverloadCause.NoMemory);
 
     public static KvException NoSlot() => new(KvError.Overloaded, "this node has as many clients as network.max_connections allows");
 

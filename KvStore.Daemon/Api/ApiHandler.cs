@@ -1,5 +1,7 @@
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Api.Routes;
+using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -11,7 +13,7 @@ namespace KvStore.Daemon.Api;
 /// <remarks>
 /// A request takes this path:
 /// <list type="number">
-/// <item>An accepted connection counts against <see cref="Listeners.HandshakeLimits"/> until a request on it is authenticated. An event loop
+/// <item>An accepted connection counts against <see cref="HandshakeLimits"/> until a request on it is authenticated. An event loop
 /// serves it, and Kestrel runs on that loop, so a small request changes no thread.</item>
 /// <item><see cref="ApiHandler"/> finds the route, authenticates the caller, and reads the body within the memory of its <see cref="ApiConnection"/>.</item>
 /// <item>The route sends requests of the binary protocol through <see cref="NodeCalls"/> to the host. So authorization, limits and
@@ -23,7 +25,7 @@ namespace KvStore.Daemon.Api;
 internal sealed class ApiHandler(
     ApiContext node, ApiAccess access, AnonymousAccess anonymous, HttpPages? pages, IReadOnlySet<string> publicPages, ILogger log)
 {
-    private readonly PipelineAdmission _admission = new(node);
+    private readonly ApiAdmission _admission = new(node);
 
     public async Task RespondAsync(HttpExchange exchange)
     {
@@ -48,8 +50,8 @@ internal sealed class ApiHandler(
             connection.OnAnswered();
         }
 
-        // Otherwise a client that pipelines would keep the loop.
-        await connection.YieldAsync();
+        // Otherwise a client that pipelines would keep the loop. Corked refusals stop when the input is empty.
+        if (!connection.Http.Writer.IsCorked) await connection.YieldAsync();
     }
 
     private static bool IsWrite(HttpExchange exchange) =>
@@ -61,7 +63,7 @@ internal sealed class ApiHandler(
         var route = RouteTable.Find(exchange.Method, path);
         Principal? principal = null;
         ApiRequest? request = null;
-        var isAdmitted = false;
+        ListenerAdmission.Turn? turn = null;
         try
         {
             if (!(route?.IsPublic ?? publicPages.Contains(path))) principal = access.Authenticate(exchange, connection);
@@ -69,23 +71,26 @@ internal sealed class ApiHandler(
                 return Failure(exchange, new KvException(KvError.Unauthorized, message), status: status);
             if (route is null && (pages is null || path.StartsWith(RouteTable.Root, StringComparison.Ordinal))) return NoRoute(exchange, path);
             if (route is null) return await PageAsync(exchange, path);
-            if (PipelineAdmission.Covers(route))
+            var needsTurn = ApiAdmission.Covers(route);
+            var bodyBytes = Math.Min(exchange.ContentLength ?? 0, route.MaxBodyBytes);
+            if (needsTurn && _admission.TryShed(connection, bodyBytes))
             {
-                isAdmitted = _admission.TryBegin(connection, exchange.ContentLength ?? 0);
-                if (!isAdmitted)
-                {
-                    node.Host.Activity.OnError(principal?.Author, KvError.Overloaded);
-                    return _admission.Refusal;
-                }
+                // The next requests are late too, and a send for each refusal would take most of the CPU time.
+                connection.Http.Writer.IsCorked = true;
+                return _admission.Refuse(OverloadCause.ConnectionBacklog, principal);
             }
 
+            await connection.Http.Writer.UncorkAsync();
             request = new ApiRequest(route, exchange, node, principal);
+            turn = needsTurn ? await _admission.EnterAsync(request, route, principal, bodyBytes) : null;
+            if (needsTurn && turn is null) return _admission.Refuse(OverloadCause.ConcurrentWrites, principal);
             await request.ReadBodyAsync();
+            turn?.OnRead();
             return await request.NegotiateAsync(await route.Serve(request));
         }
         catch (KvException failure)
         {
-            if (failure.Code == KvError.Overloaded && !connection.WasRefusedByNode) node.Host.NoteOverload("the HTTP API has answered with 429");
+            if (failure.Code == KvError.Overloaded && !connection.WasRefusedByNode) NoteRefusal(exchange, failure);
             var needsToken = failure.Code == KvError.Unauthorized && (principal is null || AnonymousAccess.IsAnonymous(principal));
             var response = Failure(exchange, failure, request, needsToken ? 401 : 0);
             return needsToken && ApiAccess.MayOfferBasic(exchange, connection)
@@ -99,13 +104,17 @@ internal sealed class ApiHandler(
         }
         finally
         {
-            if (isAdmitted) _admission.End();
+            turn?.Dispose();
             request?.Dispose();
         }
     }
 
+    private void NoteRefusal(HttpExchange exchange, KvException refusal) => node.Host.NoteOverload(
+        OverloadCause.Of(refusal.Message), IsWrite(exchange) ? RequestKind.Put : RequestKind.Get, refusal.Message);
+
     private async ValueTask<HttpResponse> PageAsync(HttpExchange exchange, string path)
     {
+        await exchange.Connection.Writer.UncorkAsync();
         await node.Worker.SwitchTo(exchange.Feature<ApiConnection>().Host);
         return pages!.Respond(exchange.Method, path);
     }

@@ -37,6 +37,9 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
 
     bool IPollTransport.IsClosed => false;
 
+    /// <summary>How much of the timeout the caller has spent waiting for its admission.</summary>
+    public long WaitedNs { get; set; }
+
     public NodeCalls WithDefaultTimeout() => new(node, caller, principal, DefaultTimeout, trace) { Origin = Origin };
 
     public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
@@ -136,7 +139,7 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
         {
             Sink = call,
             Id = 1,
-            DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
+            DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000) - WaitedNs,
             Principal = principal,
             Author = author,
             Client = caller.Address,

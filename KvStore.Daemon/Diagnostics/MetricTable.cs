@@ -134,6 +134,8 @@ internal static class MetricTable
             counts => counts.Errors),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),
+        Counter("kvd_refusals_total", "Requests refused as overloaded, by the limit that refused them.", ["cause"],
+            s => OverloadCause.All.Select(cause => new Series(s.Totals.Sum(c => c.Refusals[cause.Number]), cause.Name))),
     ];
 
     private static SampledMetric[] Coordination =>
@@ -183,7 +185,7 @@ internal static class MetricTable
         Counter("kvd_corruptions_total", "Corrupt blocks and files detected.", s => s.Totals.Corruptions),
         Gauge("kvd_damaged_tables", "Corrupt table files that are not replaced yet.", s => s.Storage?.CorruptTables),
         Gauge("kvd_free_space_bytes", "Free space on the data disk, as of the last second.", s => s.Storage?.FreeSpaceBytes),
-        Gauge("kvd_write_pressure", "0 writes are not throttled; 1 throttled; 2 refused as overloaded; 3 refused as disk_full.",
+        Gauge("kvd_write_pressure", "0 writes are not throttled; 1 throttled; 2 stalled; 3 refused as disk_full.",
             s => (int?)s.Storage?.Pressure),
         Counter("kvd_write_stall_seconds_total", "Time that writes were stalled because flush or compaction was behind, summed over all writes.",
             s => s.Totals.Sum(c => c.WriteStallNs) / 1e9),

@@ -9,12 +9,14 @@ namespace KvStore.Daemon.Etcd;
 
 /// <summary>A request of the etcd listener. It fails only with an <see cref="EtcdException"/>.</summary>
 /// <param name="exchange">The call whose memory the request and its answer take. Null for the listener's own requests.</param>
-internal sealed class BackendRequest(EtcdExchange? exchange) : LocalRequest<byte[]>(exchange?.Reservation, loop: null)
+/// <param name="isCall">Whether the caller checks <see cref="IsOverloaded"/>.</param>
+internal sealed class BackendRequest(EtcdExchange? exchange, bool isCall = false)
+    : LocalRequest<byte[]>(exchange?.Reservation, loop: null)
 {
     public override bool IsOpen => exchange is not { MustFinish: false, Connection.Http.IsAborted: true };
 
     /// <summary>
-    /// Whether the primary has refused a client's write for overload. The result is no reply then. An exception would
+    /// Whether a node has refused a client's call for overload. The result is no reply then. An exception would
     /// cost more CPU time than the write.
     /// </summary>
     public bool IsOverloaded { get; private set; }
@@ -25,7 +27,8 @@ internal sealed class BackendRequest(EtcdExchange? exchange) : LocalRequest<byte
     protected override bool TryRead(in Answer answer, out byte[] result)
     {
         result = answer.Body.ToArray();
-        IsOverloaded = answer.Type == FrameType.Error && exchange is not null && answer.Error.IsPrimaryOverloaded;
+        IsOverloaded = answer.Type == FrameType.Error && isCall
+            && answer.Error is { Code: KvError.Overloaded, Outcome: not Outcome.Unknown };
         return answer.Type != FrameType.Error || IsOverloaded;
     }
 

@@ -3,7 +3,9 @@ using Google.Protobuf;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Etcd.Concurrency;
 using KvStore.Daemon.Etcd.Transport;
@@ -40,7 +42,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
         Watches = new WatchHub(request => HistoryAsync(null, request), log);
-        Admission = new CallAdmission(host, clock);
+        Admission = new ListenerAdmission(host, clock);
         Leader = new LeaderProbe(() => HistoryAsync(null, new HistoryRequest(default, Revision: 0)));
         _ = EnableAtStartAsync();
     }
@@ -52,7 +54,7 @@ internal sealed class EtcdBackend : IDisposable
 
     public EtcdAccess Access { get; }
 
-    public CallAdmission Admission { get; }
+    public ListenerAdmission Admission { get; }
 
     public WatchHub Watches { get; }
 
@@ -95,7 +97,8 @@ internal sealed class EtcdBackend : IDisposable
     public async Task CallAsync(EtcdExchange exchange, EtcdCall call, ResponseTaker take)
     {
         var check = EtcdValidation.Of(call);
-        if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
+        var bytes = call.CalculateSize();
+        if (bytes > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
         if (exchange.Login?.Principal?.Author is { } client) Host.Activity.OnEtcdCall(client, check);
         Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
@@ -107,11 +110,18 @@ internal sealed class EtcdBackend : IDisposable
         {
             // The last quarter of the time is left for the answer.
             if (!Started.IsCompleted && !check.IsSerializable)
-                await HoldAsync(exchange, call.CalculateSize(), timeout * 0.75);
+                await HoldAsync(exchange, bytes, timeout * 0.75);
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
-            if (await TryCallAsync(exchange, checkedCall, take)) return;
-            exchange.IsShed = exchange.MayBeShed && check.MayWrite && Admission.HasLastingOverload(exchange.Connection);
-            if (!exchange.IsShed) await QueueAsync(exchange, checkedCall, take);
+            if (check.MayWrite && exchange.Flow is { } flow)
+            {
+                using var turn = await EnterAsync(exchange, flow, bytes, timeout);
+                if (turn is null) Shed(exchange);
+                else exchange.IsShed = !await TryCallAsync(exchange, checkedCall, take);
+            }
+            else if (!await TryCallAsync(exchange, checkedCall, take))
+            {
+                await RepeatAsync(exchange, checkedCall, take);
+            }
         }
         catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
         {
@@ -121,6 +131,13 @@ internal sealed class EtcdBackend : IDisposable
         {
             if (parsedBytes > 0) exchange.Reservation.Release(parsedBytes);
         }
+    }
+
+    /// <summary>Refuses a call that <see cref="Admission"/> has not admitted.</summary>
+    public void Shed(EtcdExchange exchange)
+    {
+        exchange.IsShed = true;
+        Host.NoteOverload(OverloadCause.ConcurrentWrites, RequestKind.Put);
     }
 
     /// <summary>Repeats a write that undoes a client's own until a primary has answered. It never fails.</summary>
@@ -203,17 +220,31 @@ internal sealed class EtcdBackend : IDisposable
         if (!hasStarted) throw exchange.IsStream ? EtcdException.NoPrimary : EtcdException.NoLeader;
     }
 
+    /// <summary>
+    /// A write waits with its body. An unread one would use up the flow control window of its HTTP/2 connection, which
+    /// renewals share.
+    /// </summary>
+    private async ValueTask<ListenerAdmission.Turn?> EnterAsync(
+        EtcdExchange exchange, WriteFlow flow, int bytes, TimeSpan timeout)
+    {
+        if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;
+        var turn = await Admission.EnterAsync(flow, bytes, timeout, isRead: true);
+        exchange.Reservation.Release(bytes);
+        return turn;
+    }
+
     /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
     private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         for (var isRepeat = false; ; isRepeat = true)
         {
-            var pending = new BackendRequest(exchange);
+            var pending = new BackendRequest(exchange, isCall: true);
             try
             {
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
                 var reply = await Submit(pending, exchange, call);
+                exchange.WasRefusedByNode = pending.IsOverloaded;
                 if (pending.IsOverloaded) return false;
                 await take(CallReply.Decode(reply, out var rest), rest);
                 return true;
@@ -234,10 +265,10 @@ internal sealed class EtcdBackend : IDisposable
     }
 
     /// <summary>
-    /// Repeats a call that was refused for overload, because etcd's clients do not. The calls of a connection take turns, and leave the last quarter of their
-    /// time for the answer. If new calls show that the overload lasts, the waiting ones are refused with them.
+    /// Repeats a refused read or step of a lock, because etcd's clients do not. A read finds memory for its response when
+    /// the earlier ones have been sent. The calls of a connection take turns, and leave a quarter of their time.
     /// </summary>
-    private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
+    private async Task RepeatAsync(EtcdExchange exchange, CheckedCall call, ResponseTaker take)
     {
         var bytes = call.Message.CalculateSize();
         if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;
@@ -250,8 +281,7 @@ internal sealed class EtcdBackend : IDisposable
             {
                 for (var pause = s_firstBackoff; ; pause *= pause < s_retryPause ? 2 : 1)
                 {
-                    exchange.IsShed = exchange.MayBeShed && call.MayWrite && exchange.Connection.Overload.IsSustained(_clock.BootTimeNs);
-                    if (exchange.IsShed || await TryCallAsync(exchange, call, take)) return;
+                    if (await TryCallAsync(exchange, call, take)) return;
                     await Task.Delay(pause, end.Token);
                 }
             }

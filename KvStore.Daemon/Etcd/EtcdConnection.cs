@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Wire;
@@ -25,10 +24,7 @@ internal sealed class EtcdConnection : ClientConnection
 
     public override int Pending => Volatile.Read(ref _calls);
 
-    /// <summary>The listener absorbs a burst, because etcd's clients repeat no write. It refuses a longer overload at once.</summary>
-    public OverloadPeriod Overload { get; } = new(minDurationNs: 2_000_000_000);
-
-    /// <summary>Held by the one call that is repeated after an overload.</summary>
+    /// <summary>Held by the one read or step of a lock that is repeated after a refusal.</summary>
     public SemaphoreSlim RetryTurn { get; } = new(1);
 
     /// <summary>Watches and keep-alives are requests that never end. Pings find a client that has vanished.</summary>

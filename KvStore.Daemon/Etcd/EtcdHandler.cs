@@ -1,4 +1,6 @@
 using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Listeners.Http;
 using Microsoft.Extensions.Logging;
@@ -12,6 +14,8 @@ namespace KvStore.Daemon.Etcd;
 /// </remarks>
 internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, ILogger log)
 {
+    private const string NoSlot = "an etcd client has no token, or is beyond network.max_connections";
+
     public async Task RespondAsync(HttpExchange http)
     {
         var isGrpc = http.IsHttp2 && http.Header("Content-Type")?.StartsWith(GrpcExchange.ContentType, StringComparison.Ordinal) == true;
@@ -24,7 +28,6 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
 
         using EtcdExchange exchange = isGrpc ? new GrpcExchange(http) : new GatewayExchange(http);
         exchange.IsStream = method is { IsStream: true };
-        exchange.MayBeShed = method is { MayBeShed: true };
         try
         {
             await exchange.EndAsync(await ServeAsync(exchange, method));
@@ -43,13 +46,16 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
     {
         var connection = exchange.Connection;
         if (method is null) return EtcdMethods.Unimplemented(exchange.Http.Path.ToString());
-        if (!connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
+        if (!connection.TryBeginCall()) return Overloaded(exchange, method);
         try
         {
             node.Access.Admit(exchange, method.IsPublic);
             if (await anonymous.RefusalOfAsync(exchange.Http, connection, exchange.Login?.Principal, method.Path) is var (_, refusal))
                 return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
-            await (method.MayBeShed ? node.Admission.ServeAsync(node, exchange, method) : method.Serve(node, exchange));
+            if (method.MayBeShed)
+                exchange.Flow = WriteFlow.Of(connection.Host, exchange.Login?.Principal?.Author, method.Name != "KV/DeleteRange");
+            if (exchange.Flow is { } flow && node.Admission.TryShed(flow)) node.Shed(exchange);
+            else await method.Serve(node, exchange);
             if (!exchange.IsShed) return null;
             node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, GrpcCode.ResourceExhausted);
             return EtcdException.TooManyRequests;
@@ -57,7 +63,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         catch (EtcdException failure)
         {
             node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, failure.Code);
-            return failure.Kind == EtcdFailure.TooManyRequests ? Overloaded(failure) : failure;
+            return failure.Kind == EtcdFailure.TooManyRequests ? Overloaded(exchange, method) : failure;
         }
         catch (Exception end) when (end is OperationCanceledException or IOException)
         {
@@ -74,10 +80,12 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
     }
 
-    private EtcdException Overloaded(EtcdException refusal)
+    private EtcdException Overloaded(EtcdExchange exchange, EtcdMethod method)
     {
-        node.Host.NoteOverload("the etcd listener has answered with 'too many requests'");
-        return refusal;
+        var kind = method.MayBeShed ? RequestKind.Put : RequestKind.Get;
+        if (!exchange.Connection.HasSlot) node.Host.NoteOverload(OverloadCause.Quota, kind, NoSlot);
+        else if (!exchange.WasRefusedByNode) node.Host.NoteOverload(OverloadCause.Memory, kind);
+        return EtcdException.TooManyRequests;
     }
 
     private async Task SendPageAsync(HttpExchange http, bool isMethod)

@@ -18,7 +18,7 @@ internal sealed record EtcdMethod(string Name, string Path, Func<EtcdBackend, Et
 
     public bool IsStream { get; init; }
 
-    /// <summary>Whether a lasting overload refuses it at once. The listener keeps retrying others, such as those of locks.</summary>
+    /// <summary>Whether its writes are subject to the listener's admission. The steps of locks and renewals are not.</summary>
     public bool MayBeShed { get; } = Name is "KV/Put" or "KV/Txn" or "KV/DeleteRange" or "Lease/LeaseGrant";
 
     public string GrpcPath => Name.Split('/')[0] switch

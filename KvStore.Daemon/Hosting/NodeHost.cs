@@ -278,9 +278,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 
-    public long BaseWriteNs => Node?.Coordinator.ThisNode.BaseWriteNs ?? 0;
+    public long BaseWriteNs => Node?.Coordinator.ThisNode.Load.BaseWriteNs ?? 0;
 
-    public void NoteShedding() => Node?.Coordinator.NoteShedding();
+    public string NoteOverload(OverloadCause cause, RequestKind kind, string? message = null) =>
+        Node?.Coordinator.NoteRefusal(cause, kind, message) ?? cause.MessageOn("this node");
 
     public void NoteRefusal(string origin, string reason)
     {

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Peers;
 using KvStore.Daemon.Reporting;
@@ -67,8 +68,8 @@ internal interface IListenerHost
     /// <param name="reason">Always the same text for the same cause, because the log counts by it.</param>
     void NoteOverload(string reason);
 
-    /// <inheritdoc cref="Coordinator.NoteShedding"/>
-    void NoteShedding();
+    /// <inheritdoc cref="Coordinator.NoteRefusal"/>
+    string NoteOverload(OverloadCause cause, RequestKind kind, string? message = null);
 
     /// <summary>How long a write takes if it waits in no queue.</summary>
     long BaseWriteNs { get; }

@@ -90,6 +90,9 @@ public sealed class FrameConnection : IDisposable
     /// <inheritdoc cref="ILink.TakesTurns"/>
     public bool TakesTurns => _link.TakesTurns;
 
+    /// <inheritdoc cref="ILink.EmptyReads"/>
+    internal int EmptyReads => _link.EmptyReads;
+
     /// <inheritdoc cref="ILink.Prioritize"/>
     internal void Prioritize() => _link.Prioritize();
 

@@ -16,6 +16,9 @@ public interface ILink : IDisposable
     /// <summary>Whether the link schedules fairly by itself: it yields to other connections even if it always has more input.</summary>
     bool TakesTurns { get; }
 
+    /// <summary>How often a read has left the socket empty. Only the links of a node count that.</summary>
+    internal int EmptyReads => 0;
+
     /// <summary>Sends everything, one call at a time. False if the socket takes nothing any more.</summary>
     /// <param name="bytes">Must stay as they are until the call has ended.</param>
     ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes);

@@ -41,6 +41,8 @@ public sealed class TlsLink : ILink
 
     public bool TakesTurns => _below.TakesTurns;
 
+    int ILink.EmptyReads => _below.EmptyReads;
+
     void ILink.Prioritize() => _below.Prioritize();
 
     /// <summary>Performs the server side of the handshake.</summary>

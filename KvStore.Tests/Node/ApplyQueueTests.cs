@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
@@ -165,11 +166,13 @@ internal sealed class ApplyQueueTests
         var writes = new List<SimReply>();
         for (var i = 0; i < 80; i++)
         {
-            writes.Add(cluster.Put(leader, $"{{{cold}}}{i}", value, timeoutMs: 60_000));
+            writes.Add(cluster.Put(leader, $"{{{cold}}}{i}", value, WriteMode.Fast, timeoutMs: 3_000));
             cluster.World.RunFor(Second / 50);
         }
 
-        var refused = writes.Where(w => w.IsDone).ToList();
+        cluster.World.RunFor(5 * Second / 2);
+        var refused = writes.Where(w => w.Error is not null).ToList();
+        OpenLoad.MustBeRefused(cluster, refused, OverloadCause.ApplyQueue);
         refused.Count.ShouldBeInRange(5, 20, "about 32 MiB are taken");
         refused.ShouldAllBe(w => w.Error!.Code == KvError.Overloaded && w.Error.Outcome == Outcome.NotApplied);
         cluster.Await(cluster.Put(leader, other, "w"), 100).Type.ShouldBe(FrameType.WriteReply);

@@ -139,6 +139,8 @@ internal sealed class FragmentTests
         for (var n = 0; n < requests; n++) lane.TrySend((ulong)n, body, new ClientAddress(1, 1)).ShouldBeTrue();
         IsBacklogged(host: 1, body.Length).ShouldBeFalse();
 
+        lane.World.RunFor(4_500_000_000);
+        IsBacklogged(host: 1, body.Length).ShouldBeFalse("this may be a burst");
         lane.World.RunFor(500_000_000);
         IsBacklogged(host: 1, body.Length).ShouldBe(!isAdmitted);
         IsBacklogged(host: 1, 100).ShouldBeFalse();

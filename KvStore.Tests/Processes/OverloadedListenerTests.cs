@@ -12,7 +12,7 @@ namespace KvStore.Tests.Processes;
 internal sealed class OverloadedListenerTests
 {
     [Test]
-    public async Task Writes_before_a_late_Pong_are_refused_and_lock_releases_pass()
+    public async Task A_late_Pong_is_no_overload_while_the_node_waits_for_the_client()
     {
         using var client = await RawConnection.HandshakeAsync(SharedCluster.Open.Nodes[0]);
         var key = Encoding.UTF8.GetBytes(SharedCluster.Prefix);
@@ -21,14 +21,16 @@ internal sealed class OverloadedListenerTests
         await Eventually.HoldsAsync(async () => await SendAsync(put, count: 100) is null && pings == 1);
         await client.TrySendAsync(pong);
 
-        await Eventually.HoldsAsync(async () => await SendAsync(put, count: 100) is { Code: KvError.Overloaded, Outcome: Outcome.NotApplied });
+        var endMs = Environment.TickCount64 + 6_000;
+        await Eventually.HoldsAsync(async () =>
+        {
+            (await SendAsync(put, count: 100)).ShouldBeNull();
+            return Environment.TickCount64 > endMs;
+        });
 
         pings.ShouldBe(2);
-        ((await SendAsync(WriteOperation.Revoke(key, 7)))?.Code).ShouldNotBe(KvError.Overloaded);
-        await client.TrySendAsync(pong);
-        (await SendAsync(put)).ShouldBeNull();
 
-        async Task<ErrorReply?> SendAsync(WriteOperation operation, int count = 1)
+        async Task<ErrorReply?> SendAsync(WriteOperation operation, int count)
         {
             await client.TrySendAsync(Enumerable.Range(1, count).SelectMany(id =>
                 RawConnection.FrameOf(FrameType.Write, (ulong)id, body => WriteRequest.Encode(body, WriteMode.Strong, [operation]))).ToArray());
@@ -46,7 +48,7 @@ internal sealed class OverloadedListenerTests
     }
 
     [Test]
-    public async Task HTTP_refuses_at_once_and_the_etcd_listener_after_a_burst()
+    public async Task Each_listener_reports_the_refusal_of_a_primary_and_counts_it_once()
     {
         using var cluster = new KvdCluster(ClusterOptions.Etcd with
         {
@@ -60,18 +62,15 @@ internal sealed class OverloadedListenerTests
 
         // Fast writes fill the queue of the partition.
         var value = new string('x', 200_000);
-        await Eventually.HoldsAsync(async () => (await api.SendAsync("PUT /v1/keys/%7Betcd%7Dfull?write=fast", value)).Status == 429);
-        (await api.SendAsync("PUT /v1/keys/%7Betcd%7Drefused", value)).Expect(429).Text.ShouldContain("not_applied");
+        await Eventually.HoldsAsync(async () =>
+            (await api.SendAsync("PUT /v1/keys/%7Betcd%7Dfull?write=fast&timeout=1s", value)).Status == 429);
+        var call = etcd.PutAsync("refused", value);
+        var refusal = (await api.SendAsync("PUT /v1/keys/%7Betcd%7Drefused", value)).Expect(429);
 
-        var calls = new List<Task>();
-        await Eventually.HoldsAsync(() =>
-        {
-            calls.Add(etcd.PutAsync("refused", value));
-            return calls.Exists(call => call.IsCompleted);
-        });
-
-        // The waiting calls end with the burst. The listener would log it if their time had run out instead.
-        foreach (var call in calls) (await EtcdClient.RefusalOf(call)).ShouldBe("ResourceExhausted: etcdserver: too many requests");
-        cluster.Nodes[primary].Log.ShouldNotContain("the etcd listener has answered");
+        refusal.Text.ShouldContain("not_applied");
+        refusal.Text.ShouldContain("limits.uncommitted_per_partition");
+        (await EtcdClient.RefusalOf(call)).ShouldBe("ResourceExhausted: etcdserver: too many requests");
+        string[] metrics = ["kvd_overload_rejections_total", "kvd_refusals_total{cause=\"uncommitted_per_partition\"}"];
+        await Eventually.HoldsAsync(async () => await cluster.Nodes[primary].MetricsAsync(metrics) is [3, 3]);
     }
 }

@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Raft;
@@ -67,13 +68,15 @@ internal sealed class AnyTwoDisksTests
     public void An_overload_does_not_hide_the_outcome_of_a_write_whose_reply_was_lost()
     {
         const int limit = 30_000;
-        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MaxNodeUncommittedBytes = limit }).Led(2_000 * Ms);
+        using var cluster = new SimCluster(1, 3, 16, OpenLoad.Options with { MaxNodeUncommittedBytes = limit, MemoryDivisor = 4 }).Led(2_000 * Ms);
         var primary = Hold(cluster, "wal");
         var (other, replies) = ((primary % 3) + 1, 0);
         cluster.Network.IsLost = (_, _, frame) => frame == PeerFrame.ForwardReply && replies++ == 0;
         var put = cluster.Put(other, Key, new string('v', limit), id: IdempotencyId.Of(Guid.AllBitsSet));
         cluster.World.RunUntil(() => replies == 1, 100 * Ms).ShouldBeTrue();
 
+        // These fill the queue in front of the log.
+        for (var i = 0; i < 16; i++) cluster.Put(primary, Key, new string('v', 1 << 20), timeoutMs: 400);
         foreach (var isUp in (bool[])[false, true]) cluster[other].OnPeerLane(cluster[primary].Self, PeerLane.Log, isUp);
         cluster.World.RunUntil(() => replies > 1, 400 * Ms).ShouldBeTrue();
         cluster.SchedulerOf(primary).IsHeld = _ => false;
@@ -89,9 +92,12 @@ internal sealed class AnyTwoDisksTests
         using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MaxNodeUncommittedBytes = limit }).Led(2_000 * Ms);
         var primary = Hold(cluster, "wal");
 
-        var replies = Enumerable.Range(0, 10).Select(_ => cluster.Await(cluster.Put(primary, Key, new string('v', limit / 3)))).ToList();
+        var replies = Enumerable.Range(0, 10).Select(_ => cluster.Put(primary, Key, new string('v', limit / 3), timeoutMs: 30))
+            .Select((reply, i) => i < 3 ? cluster.Await(reply) : reply).ToList();
+        cluster.World.RunFor(200 * Ms);
 
         replies.Count(reply => reply.Error is { Code: KvError.Overloaded, Outcome: Outcome.NotApplied }).ShouldBe(7);
+        OpenLoad.MustBeRefused(cluster, replies, OverloadCause.Uncommitted);
         cluster[primary].Wal.PendingBytes.ShouldBeLessThan(2 * limit);
     }
 

@@ -108,6 +108,7 @@ internal sealed class FairnessTests
         if (!isFull) scan.KeptBytes.ShouldBeInRange(10 * valueBytes, 30 * valueBytes);
         cluster.SchedulerOf(3).IsHeld = _ => false;
         (cluster.Await(scan).Error?.Code).ShouldBe(isFull ? KvError.Overloaded : null);
+        if (isFull) OpenLoad.MustBeRefused(cluster, [scan], OverloadCause.Memory);
         scan.KeptBytes.ShouldBe(0);
     }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Health;
@@ -6,28 +5,19 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
+using static KvStore.Tests.Simulation.OpenLoad;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Open loops write more than the disks take. A sync writes up to 1 MiB, so its time sets the bandwidth.</summary>
+/// <summary>Open loops write more than the disks take.</summary>
 internal sealed class OverloadTests
 {
-    private const long Ms = 1_000_000;
-    private const int SyncMs = 100;
-    private const int ValueBytes = 32 << 10;
-    private const int Capacity = 300;
-
-    private static readonly NodeOptions Options =
-        SimCluster.SmallOptions with { WalSegmentBytes = 16 << 20, WalRetentionBytes = 64 << 20, MemTableBytes = 16 << 20 };
-
-    private static readonly Author Shop = new(AuthorKind.Token, "shop", "");
-
     [TestCase(2, WriteMode.Strong)]
     [TestCase(5, WriteMode.Strong)]
     [TestCase(5, WriteMode.Fast)]
     public void Only_the_excess_of_the_heaviest_client_is_refused(int factor, WriteMode mode)
     {
-        const int seconds = 6;
+        const int seconds = 9;
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
         var terms = Terms(cluster);
         var heavy = Send(cluster, factor * Capacity, seconds, Put(ValueBytes), mode);
@@ -51,11 +41,26 @@ internal sealed class OverloadTests
 
         cluster.World.RunFor(1_500 * Ms);
         heavy.Count(reply => reply.Type != FrameType.WriteReply && reply.Error is not { Code: KvError.Overloaded, Outcome: Outcome.NotApplied }).ShouldBe(0);
+        MustBeRefused(cluster, heavy, OverloadCause.LogBacklog);
         foreach (var replies in light) MustBeApplied(replies);
         cluster.Await(cluster.Put(1, "after", "v"), withinMs: 3 * SyncMs).Type.ShouldBe(FrameType.WriteReply);
         Terms(cluster).ShouldBe(terms);
         cluster.World.RunUntil(() => cluster[1].Health!.Level == HealthLevel.Healthy, 4_000 * Ms).ShouldBeTrue();
-        cluster.Running.Select(node => node.Replicas.First().Shard.Backlog.Cost).ShouldBe([0, 0, 0]);
+        cluster.Running.Select(node => node.Replicas.First().Shard.Admission.Window.Cost).ShouldBe([0, 0, 0]);
+    }
+
+    [TestCase(1 << 10, 300)]
+    [TestCase(256 << 10, 2)]
+    public void A_light_client_passes_fifty_heavy_flows(int bytes, int perSecond)
+    {
+        using var cluster = WithSyncs(2 * SyncMs, 2 * SyncMs, 2 * SyncMs);
+        var heavy = Enumerable.Range(2, 50).Select(host => Send(cluster, perSecond, 8, Put(bytes), host: (ulong)host)).ToList();
+        var light = Send(cluster, 30, 8, Put(100));
+
+        cluster.World.RunFor(13_000 * Ms);
+
+        MustBeApplied(light);
+        heavy.SelectMany(replies => replies).Select(reply => reply.Error?.Code).Distinct().ShouldBe([null, KvError.Overloaded], ignoreOrder: true);
     }
 
     [Test]
@@ -64,7 +69,9 @@ internal sealed class OverloadTests
         using var cluster = WithSyncs(2, 2, 2);
         var isHeld = true;
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => isHeld && lane == "flush";
-        Send(cluster, 1_500, 12, Put(ValueBytes));
+
+        // Only a sudden load fills the memtables before their rate limit begins.
+        for (var i = 0; i < 12; i++) cluster.Put(cluster.LeaderOf($"k{i}"), $"k{i}", new string('v', 4 << 20));
         cluster.World.RunUntil(() => cluster.Running.Any(node => node.Replicas.First().Shard.Context.Storage().IsFull), 30_000 * Ms).ShouldBeTrue();
 
         var light = Send(cluster, 30, 2, Put(100), host: 2);
@@ -75,10 +82,10 @@ internal sealed class OverloadTests
         MustBeApplied(light);
     }
 
-    [TestCase(true, 2)]
-    [TestCase(false, 2)]
-    [TestCase(false, 1)]
-    public void A_heavy_client_leaves_memory_for_a_light_one_during_a_long_flush(bool onPrimary, int onFollowers)
+    [TestCase(true, 2, 40)]
+    [TestCase(false, 2, 1)]
+    [TestCase(false, 1, 1)]
+    public void A_heavy_client_leaves_memory_for_a_light_one_during_a_long_flush(bool onPrimary, int onFollowers, int flows)
     {
         const int seconds = 30;
         using var cluster = new SimCluster(1, 3, 16, Options with { MemTableBytes = 64 << 20 }).Led(12_000 * Ms);
@@ -86,14 +93,16 @@ internal sealed class OverloadTests
         var slow = Enumerable.Range(1, 3).Except([primary]).Take(onFollowers).Concat(onPrimary ? [primary] : []);
         foreach (var node in slow) cluster.SchedulerOf(node).IsHeld = lane => lane == "flush";
         var (large, small) = (Put(256 << 10), Put(100));
-        var heavy = Send(cluster, 80, seconds, key => large([.. "{a}"u8, .. key]));
+        var heavy = Enumerable.Range(3, flows)
+            .Select(host => Send(cluster, 80 / flows, seconds, key => large([.. "{a}"u8, .. key]), host: (ulong)host)).ToList();
         var light = Send(cluster, 20, seconds, key => small([.. "{a}"u8, .. key]), host: 2);
 
         cluster.World.RunFor((seconds + 5) * 1_000 * Ms);
 
         MustBeApplied(light);
-        var lateWrites = heavy.TakeLast(2 * 80).Count(reply => reply.Type == FrameType.WriteReply);
-        lateWrites.ShouldBeGreaterThan(onFollowers == 1 ? 30 : 0, "no flow starves, and one bad disk limits none");
+        var lateWrites = heavy.SelectMany(replies => replies.TakeLast(2 * 80 / flows)).Count(reply => reply.Type == FrameType.WriteReply);
+        lateWrites.ShouldBeGreaterThan(onFollowers == 1 ? 30 : 0, "heavy flows do not starve, and one bad disk limits none");
+        if (onFollowers == 2) MustBeRefused(cluster, heavy.SelectMany(replies => replies), OverloadCause.LongFlush);
         cluster[1].Health!.Sentence.ShouldContain("table writes hang");
     }
 
@@ -216,35 +225,4 @@ internal sealed class OverloadTests
         cluster.World.RunFor(9_000 * Ms);
         MustBeApplied(replies);
     }
-
-    private static void MustBeApplied(List<SimReply> replies) =>
-        replies.Select(reply => $"{reply}").Distinct().ShouldBe([nameof(FrameType.WriteReply)]);
-
-    private static Func<byte[], WriteOperation> Put(int bytes)
-    {
-        var value = new byte[bytes];
-        return key => new WriteOperation(WriteKind.Put, key, value);
-    }
-
-    /// <summary>Schedules writes to all nodes in turn. The list grows as they are sent.</summary>
-    private static List<SimReply> Send(
-        SimCluster cluster, int perSecond, int seconds, Func<byte[], WriteOperation> operation, WriteMode mode = WriteMode.Strong,
-        ulong host = 1, Author? author = null, int timeoutMs = 5_000)
-    {
-        var (replies, body) = (new List<SimReply>(), new ArrayBufferWriter<byte>());
-        for (var i = 0; i < perSecond * seconds; i++) cluster.World.After(i * 1_000 * Ms / perSecond, SendOne);
-        return replies;
-
-        void SendOne()
-        {
-            body.ResetWrittenCount();
-            WriteRequest.Encode(body, mode, [operation(Encoding.UTF8.GetBytes($"k{replies.Count % 100}"))]);
-            replies.Add(cluster.Send(
-                1 + (replies.Count % 3), FrameType.Write, body.WrittenSpan.ToArray(), timeoutMs, new ClientAddress(host, 1), author ?? Shop));
-        }
-    }
-
-    private static SimCluster WithSyncs(params int[] ms) => new SimCluster(1, 3, 16, Options).Led(12_000 * Ms).WithSyncs(ms);
-
-    private static List<ulong> Terms(SimCluster cluster) => [.. cluster[1].Replicas.Select(replica => replica.Raft.Term.Value)];
 }

@@ -43,6 +43,8 @@ public sealed class LoopLink : ILink, IWorkItem
 
     public bool TakesTurns => true;
 
+    int ILink.EmptyReads => Receiver.EmptyReads;
+
     public EventLoop Loop => _loop;
 
     internal LoopReceiver Receiver => _receiver;

@@ -35,6 +35,9 @@ internal sealed class LoopReceiver(Socket socket, Action resume) : PipeReader, I
     /// <summary>The errno that ended receiving, or 0.</summary>
     public int Error => Volatile.Read(ref _error);
 
+    /// <inheritdoc cref="ILink.EmptyReads"/>
+    public int EmptyReads { get; private set; }
+
     /// <summary>The bytes that the reader has consumed since the link was opened.</summary>
     public long BytesConsumed
     {
@@ -73,6 +76,7 @@ internal sealed class LoopReceiver(Socket socket, Action resume) : PipeReader, I
                 var span = _buffer.GetSpan(_arrayBytes);
                 (space, received) = (span.Length, ReceiveInto(span));
                 _buffer.Commit(received);
+                if (received < space) EmptyReads++;
                 mustWake = _buffer.IsReadable && TryEndWait();
             }
 

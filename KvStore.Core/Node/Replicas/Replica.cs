@@ -1,6 +1,7 @@
 using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.KeyHistories.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
+using KvStore.Core.Node.Replicas.Admission;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
@@ -26,13 +27,11 @@ internal sealed class Replica : IDisposable
     private readonly Shard _shard;
     private readonly RaftNode _raft;
     private readonly ISnapshots _snapshots;
-    private readonly WriteAdmission _admission;
     private readonly AppendFlowControl _flowControl;
     private readonly RaftSender _sender;
     private readonly FastDeletes _fastDeletes;
     private readonly LeaderTransfer _transfer;
     private readonly FollowerTracker _followers;
-    private readonly BacklogEntries _backlog;
     private ulong _lastTicks;
     private FirstPolicies _firstPolicies;
     private Term _durableTerm;
@@ -60,14 +59,14 @@ internal sealed class Replica : IDisposable
         Applies = new ApplyQueue(shard, raft, log, store, status, Writes, Feeds);
         _flowControl = new AppendFlowControl(shard, raft, Applies);
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
-        _admission = new WriteAdmission(shard, raft, store, status.Usage, Applies, _followers, _flowControl, Detached);
-        Merges = new MergeReceiver(shard, this, raft, _admission, Applies);
-        Leases = new LeaseTimers(shard, this, _admission);
+        Checks = new WriteChecks(shard, raft, store, status.Usage, Applies, _followers, _flowControl, Detached);
+        Merges = new MergeReceiver(shard, this, raft, Checks, Applies);
+        Leases = new LeaseTimers(shard, this, Checks);
         Applies.LeaseChanged = Leases.OnApplied;
         PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
         _fastDeletes = new FastDeletes(shard, store);
-        _backlog = new BacklogEntries(shard, raft);
+        InWindow = new WindowEntries(shard, raft);
         Latches = new Latches(shard, raft, log, Propose);
         PublishStatus();
     }
@@ -104,6 +103,10 @@ internal sealed class Replica : IDisposable
 
     public bool LeadsQuorum => _raft.Role == RaftRole.Leader && !_followers.IsUndecided;
 
+    public WriteChecks Checks { get; }
+
+    public WindowEntries InWindow { get; }
+
     public bool IsDirty { get; set; }
 
     /// <inheritdoc cref="ActiveReplicas"/>
@@ -139,7 +142,7 @@ internal sealed class Replica : IDisposable
 
     private void Propose(PendingWrite write)
     {
-        if ((_admission.RefusalOf(write) ?? Leases.RefusalOf(write)) is { } refusal)
+        if (Checks.RefusalOf(write, Leases) is { } refusal)
         {
             Refuse(write, refusal);
             return;
@@ -147,7 +150,7 @@ internal sealed class Replica : IDisposable
 
         if (write.Fast && !_fastDeletes.TryJudge(write))
         {
-            if (!_fastDeletes.TryRead(write)) Refuse(write, WriteVerdict.Overloaded);
+            if (!_fastDeletes.TryRead(write)) Refuse(write, WriteEnd.Overloaded(OverloadCause.DiskReads));
             return;
         }
 
@@ -174,14 +177,14 @@ internal sealed class Replica : IDisposable
                 Applies.Prefetch(index, payload, isAwaited: !write.Fast);
                 write.LoggedNs = _shard.NowNs;
                 Status.LogTicks = ticks;
-                _backlog.Add(index, write);
+                InWindow.Add(index, write);
                 Writes.Add(index, _raft.Term, ticks, write);
                 break;
             case ProposeResult.QuotaExceeded:
-                Refuse(write, WriteVerdict.Overloaded);
+                Refuse(write, WriteEnd.Overloaded(OverloadCause.UncommittedPerPartition));
                 break;
             default:
-                Refuse(write, WriteVerdict.NotPrimary);
+                Refuse(write, WriteEnd.Refused(WriteVerdict.NotPrimary));
                 break;
         }
     }
@@ -227,7 +230,7 @@ internal sealed class Replica : IDisposable
         {
             _raft.OnDurable(term, index);
             Writes.OnDurable(LogIndex.Min(index, _raft.Durable), Store, Context.Self, _shard.NowNs);
-            _backlog.Update(LeadsQuorum);
+            InWindow.Update(LeadsQuorum);
         }
 
         return isNewTerm || _raft.HasReady || _shard.MergeQueues.Find(Id) is not null;
@@ -247,7 +250,7 @@ internal sealed class Replica : IDisposable
     /// <summary>The same for an entry that frees space. It must leave the WAL the room that elections need.</summary>
     public void ProposeCleanup(byte[] payload)
     {
-        if (_admission.TakesRenewals) Propose(payload);
+        if (Checks.TakesRenewals) Propose(payload);
     }
 
     public void CheckQuorum(ReplicaId[] active) => _raft.CheckQuorum(active, _shard.NowMs);
@@ -280,6 +283,7 @@ internal sealed class Replica : IDisposable
         _fastDeletes.End(WriteVerdict.Expired, _shard.NowNs);
         Applies.RetryRead();
         Leases.Tick();
+        InWindow.Update(LeadsQuorum);
         if (_transfer.CheckCorruption(Store.Corruption)) _shard.MarkDirty(this);
         _followers.PublishProgress(_shard.NowMs);
         if (!Reads.IsEmpty) Reads.Expire(_shard.NowNs);
@@ -319,7 +323,7 @@ internal sealed class Replica : IDisposable
 
         Feeds.Publish();
         if (_shard.MergeQueues.Find(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
-        _backlog.Update(LeadsQuorum);
+        InWindow.Update(LeadsQuorum);
         PublishStatus();
     }
 
@@ -345,13 +349,13 @@ internal sealed class Replica : IDisposable
         Applies.OnStopped();
         Feeds.CloseAll();
         Leases.Reset();
-        _backlog.OnStopped();
+        InWindow.OnStopped();
     }
 
     public void Dispose() => Log.Dispose();
 
-    private void Refuse(PendingWrite write, WriteVerdict verdict) =>
-        write.Completion.Complete(write, WriteEnd.Refused(verdict, _sender.NodeOf(_raft.Leader)));
+    private void Refuse(PendingWrite write, in WriteEnd end) =>
+        write.Completion.Complete(write, end with { Leader = _sender.NodeOf(_raft.Leader) });
 
     private ulong NextTicks() => _lastTicks = Math.Max(Context.Clock.IsKnown ? Context.Hlc.Now().Ticks : 0, Context.ProvenTicks(_lastTicks) + 1);
 

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
+using KvStore.Core.Node.Replicas.Admission;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
@@ -11,7 +12,6 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas;
@@ -23,9 +23,8 @@ namespace KvStore.Core.Node.Replicas;
 /// </summary>
 /// <remarks>
 /// <para>
-/// The commit path begins when the coordinator queues a write. The shard refuses it under overload, and delays it if flush or compaction is
-/// behind (<see cref="Admit"/>).
-/// <see cref="Replica.OnWrite"/> then checks admission, gives the entry a timestamp, and proposes it to Raft. A write that is refused up to here has no
+/// The commit path begins when the coordinator queues a write. <see cref="ShardAdmission"/> lets it wait for its turn.
+/// <see cref="Replica.OnWrite"/> then checks it, gives the entry a timestamp, and proposes it to Raft. A write that is refused up to here has no
 /// index, and never has an effect.
 /// </para>
 /// <para>
@@ -57,8 +56,6 @@ public sealed class Shard : IWorkItem
     private long _lastSliceNs;
     private long _oldestAtRiskNs;
     private readonly ShardTimer _timer;
-    private readonly ThrottledWrites _throttled;
-    private readonly FlowRateLimit _rateLimit = new();
     private readonly HeldRenewals _renewals = new();
     private bool _stopping;
     private bool _awaitsLog;
@@ -73,8 +70,7 @@ public sealed class Shard : IWorkItem
         Outbox = new PeerOutbox(context.Transport, context.Counters);
         Log = new ShardLog(context, _dirty);
         MergeQueues = new MergeQueues(this, _replicas);
-        Backlog = new WriteBacklog(new Prng((ulong)number));
-        _throttled = new ThrottledWrites(Backlog);
+        Admission = new ShardAdmission(this, _replicas, new Prng((ulong)number));
         _markDirty = MarkDirty;
         _timer = new ShardTimer(context.Scheduler, new WorkItem(() => Post(ShardEvent.Deadline)));
     }
@@ -90,7 +86,7 @@ public sealed class Shard : IWorkItem
 
     internal MergeQueues MergeQueues { get; }
 
-    internal WriteBacklog Backlog { get; }
+    internal ShardAdmission Admission { get; }
 
     internal ReplicationInterval Replication { get; } = new();
 
@@ -179,7 +175,7 @@ public sealed class Shard : IWorkItem
         NowNs = Context.Clock.BootTimeNs;
         Volatile.Write(ref _lastSliceNs, NowNs);
         _appliesLeft = MaxAppliesPerSlice;
-        Backlog.BaseWriteNs = Context.BaseWriteNs;
+        Admission.BeginSlice();
         for (var taken = 0; taken < MaxEventsPerSlice && _queue.TryDequeue(out var item); taken++)
         {
             if (_stopping) Refuse(item);
@@ -240,7 +236,7 @@ public sealed class Shard : IWorkItem
         switch (item.Kind)
         {
             case ShardEventKind.Write:
-                Admit((PendingWrite)item.Object!);
+                HandleWrite((PendingWrite)item.Object!);
                 break;
             case ShardEventKind.WriteJudged:
                 var judged = (PendingWrite)item.Object!;
@@ -286,7 +282,7 @@ public sealed class Shard : IWorkItem
     internal void Stop(Action stopped)
     {
         _stopping = true;
-        while (_throttled.TryTake(long.MaxValue, isFull: false, isStalled: false, out var throttled)) Refuse(throttled, WriteVerdict.ShuttingDown);
+        Admission.Stop();
         while (_renewals.TryTake(long.MaxValue, out var renewal)) Refuse(renewal, WriteVerdict.ShuttingDown);
         foreach (var replica in _replicas.Values) replica.Stop();
         stopped();
@@ -310,52 +306,25 @@ public sealed class Shard : IWorkItem
         Log.WhenDurable(() => closed(replica));
     }
 
-    /// <summary>Writes wait here, so that they reach their partitions at the speed of flush and compaction.</summary>
-    private void Admit(PendingWrite write)
+    private void HandleWrite(PendingWrite write)
     {
-        if (write.IsRenewal && _replicas.GetValueOrDefault(write.Partition)?.Leases.TakeEarlyRenewal(write) == true)
+        if (!write.IsRenewal)
         {
-            Take(write);
+            _limits.ReleaseWrite(write.EntryLength);
+            Admission.Admit(write);
         }
-        else if (write.IsRenewal)
+        else if (_replicas.GetValueOrDefault(write.Partition)?.Leases.TakeEarlyRenewal(write) == true)
+        {
+            Renew(write);
+        }
+        else
         {
             _renewals.Add(write, NowMs);
             _timer.Add(_renewals.DueMs);
         }
-        else if (!TryAdmit(write, out var pauseNs))
-        {
-            Context.Overload.Note(NowNs);
-            _limits.ReleaseWrite(write.EntryLength);
-            Refuse(write, WriteVerdict.Overloaded);
-        }
-        else if (!_throttled.MustWait(pauseNs, Context.Storage().IsFull))
-        {
-            Take(write);
-        }
-        else
-        {
-            Interlocked.Add(ref Context.Counters.WriteStallNs, pauseNs);
-            _throttled.Add(write, NowNs + pauseNs);
-            _timer.Add(_throttled.NextCheckMs(NowNs));
-        }
     }
 
-    /// <summary>Returns false if the write belongs to a heavy flow, and would wait too long or cause a write stall.</summary>
-    private bool TryAdmit(PendingWrite write, out long pauseNs)
-    {
-        pauseNs = 0;
-        if (write.Flow is { } flow)
-        {
-            var waitsTooLong = Backlog.Refuses(flow, write.EntryLength, NowNs);
-            if (_replicas.GetValueOrDefault(write.Partition) is { LeadsQuorum: true } replica
-                && (waitsTooLong || !_rateLimit.TryAdmit(Context, replica.Raft, flow, write.EntryLength, NowNs))) return false;
-            write.Ticket = Backlog.TicketFor(flow, write.EntryLength, NowNs);
-        }
-
-        return Context.Storage().TryPaceWrite(write.EntryLength, out pauseNs) || write.Flow is not { } own || !Backlog.IsHeavy(own);
-    }
-
-    private void Take(PendingWrite write)
+    private void Renew(PendingWrite write)
     {
         _limits.ReleaseWrite(write.EntryLength);
         if (Find(write.Partition) is { } replica) replica.OnWrite(write);
@@ -385,7 +354,7 @@ public sealed class Shard : IWorkItem
     /// <summary>Under fast writes this runs a hundred times a second, so it visits only the replicas that are due.</summary>
     private void HandleDeadline()
     {
-        TakeDueWrites();
+        TakeDueRenewals();
         foreach (var replica in _awake)
         {
             if (replica.DueMs <= NowMs) Tick(replica);
@@ -393,13 +362,11 @@ public sealed class Shard : IWorkItem
         }
     }
 
-    private void TakeDueWrites()
+    private void TakeDueRenewals()
     {
-        var storage = Context.Storage();
-        while (_throttled.TryTake(NowNs, storage.IsFull, storage.Pressure == WritePressure.Stall, out var write)) Take(write);
-        while (_renewals.TryTake(NowMs, out var renewal)) Take(renewal);
+        while (_renewals.TryTake(NowMs, out var renewal)) Renew(renewal);
         _timer.Reset(NowMs);
-        _timer.Add(Math.Min(_throttled.NextCheckMs(NowNs), _renewals.DueMs));
+        _timer.Add(_renewals.DueMs);
     }
 
     private void Tick(Replica replica)
@@ -410,7 +377,8 @@ public sealed class Shard : IWorkItem
 
     private void HandleTick()
     {
-        TakeDueWrites();
+        TakeDueRenewals();
+        Admission.Tick();
 
         // Corruption in a table raises no event, because other threads only note it in the store. So all replicas are visited once a second.
         var visitsAll = NowNs >= _nextLagNs;
@@ -470,6 +438,11 @@ public sealed class Shard : IWorkItem
     private void EndSlice()
     {
         foreach (var replica in _dirty) replica.Drain();
+
+        // The entries that were just applied have made room in the window.
+        if (Admission.StartWaiting())
+            foreach (var replica in _dirty) replica.Drain();
+        _timer.Add(Admission.DueMs);
         Log.Submit();
         foreach (var replica in _dirty)
         {

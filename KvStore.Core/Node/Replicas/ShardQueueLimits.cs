@@ -5,9 +5,11 @@ namespace KvStore.Core.Node.Replicas;
 /// <summary>Bounds the client requests and the Raft messages in a shard's queue. Any thread.</summary>
 internal sealed class ShardQueueLimits(NodeOptions options)
 {
+    public const long RequestBytes = 64L << 20;
+
     private const int MaxRequests = 16_384;
 
-    private readonly long _maxRequestBytes = options.QueueBytes(64L << 20);
+    private readonly long _maxRequestBytes = options.QueueBytes(RequestBytes);
     private readonly long _maxRaftBytes = options.QueueBytes(256L << 20);
     private int _requests;
     private long _requestBytes;

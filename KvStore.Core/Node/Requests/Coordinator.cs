@@ -145,8 +145,12 @@ public sealed class Coordinator
     /// <param name="reason">Always the same text for the same reason: the log counts by it.</param>
     public void NoteOverload(string reason) => ThisNode.NoteRefusal(KvError.Overloaded, reason);
 
-    /// <summary>Tells the status that a write was refused for its wait before it reached a shard.</summary>
-    internal void NoteShedding() => ThisNode.Overload.Note(ThisNode.NowNs);
+    /// <summary>Counts and logs a request that its listener has refused, as any other refusal. Returns the message.</summary>
+    internal string NoteRefusal(OverloadCause cause, RequestKind kind, string? message = null)
+    {
+        ThisNode.Observer.OnRequest(kind, false, KvError.Overloaded, Outcome.NotApplied, durationNs: 0);
+        return ThisNode.NoteRefusal(cause, message);
+    }
 
     /// <summary>Counts and traces an answered read that was no <see cref="RoutedRequest"/>.</summary>
     internal void ObserveRead(in RequestContext context, RequestKind kind, long startedNs, bool isQuorum = false, KvError error = KvError.None)

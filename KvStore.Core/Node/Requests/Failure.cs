@@ -12,13 +12,13 @@ namespace KvStore.Core.Node.Requests;
 internal static class Failure
 {
     public const string IsStopping = "this node is stopping";
-    public const string DiskIsBusy = "too many reads wait for the disk";
+    public const string DiskIsBusy = OverloadCause.DiskIsBusy;
     public const string DiskReadTimedOut = "too many reads wait for the disk: this one was not begun in time";
-    public const string AnswersWait = "too many large answers wait to be read: read them as they come, or ask for fewer at a time";
+    public const string AnswersWait = OverloadCause.UnreadAnswers;
     public const string ReplyIsFull = "its value does not fit into this reply: ask for the key alone";
     public const string ClientHasLeft = "the client has disconnected";
     public const string ExpiryInHistory = "a key under {etcd} has no time to live, because etcd's watchers would miss its expiry: attach it to a lease";
-    public const string TooMuchWaits = "unanswered requests and unread answers take too much of this node's memory";
+    public const string TooMuchWaits = OverloadCause.NoMemory;
 
     /// <summary><see cref="ErrorReply.Refusal"/> with what the node knows.</summary>
     public static ErrorReply Refusal(

@@ -17,8 +17,8 @@ public readonly struct RequestContext
     /// <summary>Nanoseconds since boot.</summary>
     public required long DeadlineNs { get; init; }
 
-    /// <summary>How long the request has waited behind others of its connection, as far as the listener knows.</summary>
-    internal long WaitedNs { get; init; }
+    /// <summary>Whether its connection is overloaded, and it has waited too long behind the others.</summary>
+    internal bool IsExcess { get; init; }
 
     /// <summary>The caller. The host authorizes each client request by it before the coordinator sees the request, and refuses one that has none.</summary>
     public Principal? Principal { get; init; }

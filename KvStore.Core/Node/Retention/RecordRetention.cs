@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Retention;
 
 /// <summary>
 /// Measures the conflict journal and the idempotency ids of a partition, and drops the oldest conflicts beyond the limit.
-/// An id must stay until it expires, so <see cref="WriteAdmission"/> refuses new ones instead.
+/// An id must stay until it expires, so <see cref="WriteChecks"/> refuses new ones instead.
 /// </summary>
 internal sealed class RecordRetention(NodeContext context, LocalReplica led) : IRetention, IWriteCompletion
 {

@@ -25,7 +25,7 @@ internal static class HeapLimit
     private static long s_collectAtNs;
 
     /// <summary>The recent refusals, for the status.</summary>
-    public static OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
+    public static OverloadPeriod Overload { get; } = new();
 
     /// <summary>Until this is called, everything is admitted.</summary>
     public static void Enforce(long bytes, IClock clock) => (s_bytes, s_clock) = (bytes, clock);

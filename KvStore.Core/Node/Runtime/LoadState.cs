@@ -37,7 +37,7 @@ internal sealed record LoadState
     /// <summary>How long a write takes on these disks and links if it waits in no queue.</summary>
     public long BaseWriteNs { get; init; }
 
-    /// <summary>The bytes a second of each node that has a limit. Null unless this node is overloaded.</summary>
+    /// <summary>The bytes a second of each node that has a limit.</summary>
     public IReadOnlyDictionary<NodeId, long>? WriteRateLimits { get; init; }
 
     /// <summary>

@@ -89,15 +89,24 @@ internal sealed class NodeContext
     /// <summary>The cluster's time, in milliseconds since the Unix epoch: what this node would give an entry now.</summary>
     public ulong TimeMs => Math.Max((ulong)HybridTime.MsOf(Hlc.Latest), (ulong)Math.Max(Clock.WallMs, 0));
 
-    /// <summary>Counts and logs a refusal if its cause is overload, because the operator must know about it too.</summary>
-    public void NoteRefusal(KvError error, string reason)
+    /// <summary>Counts and logs a refusal for overload, and returns its message.</summary>
+    /// <param name="message">Replaces that of the cause, if the caller knows more.</param>
+    public string NoteRefusal(OverloadCause cause, string? message = null)
     {
-        if (error != KvError.Overloaded) return;
         Interlocked.Increment(ref Counters.OverloadRejections);
+        Interlocked.Increment(ref Counters.Refusals[cause.Number]);
 
         // A small host reaches its limits in bytes before any write has waited too long.
-        if (Options.MemoryDivisor > 1) Overload.Note(NowNs);
-        Log.Warn($"refused a request as overloaded: {reason}");
+        if (cause.MarksNode || Options.MemoryDivisor > 1) Overload.Note(NowNs);
+        message ??= cause.MessageOn(Member.Name);
+        Log.Warn($"refused a request as overloaded: {message}");
+        return message;
+    }
+
+    /// <summary>The same for any error of a request. It ignores those that are no overload.</summary>
+    public void NoteRefusal(KvError error, string message)
+    {
+        if (error == KvError.Overloaded) NoteRefusal(OverloadCause.Of(message), message);
     }
 
     /// <summary>Returns a node's name for logs and messages, because operators do not know node ids.</summary>
@@ -126,16 +135,10 @@ internal sealed class NodeContext
     /// <summary>The load and the state of the disk at the last heartbeat. Any thread.</summary>
     public LoadState Load { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = new();
 
-    /// <summary>How long a write takes on these disks and links if it waits in no queue. Any thread.</summary>
-    public long BaseWriteNs => Load.BaseWriteNs;
-
     /// <summary>The newest time that any log had at the start, in hybrid clock ticks. Any thread.</summary>
     public ulong TicksAtStart { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    public OverloadPeriod Overload { get; } = new(minDurationNs: 1_000_000_000);
-
-    /// <summary>The rate limits of the nodes that have one. Null unless this node is overloaded. Any thread.</summary>
-    public IReadOnlyDictionary<NodeId, long>? WriteRateLimits => Load.WriteRateLimits;
+    public OverloadPeriod Overload { get; } = new();
 
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();

@@ -35,6 +35,9 @@ public sealed class NodeCounters
     /// <summary>Requests refused because a queue or a quota was full.</summary>
     public long OverloadRejections;
 
+    /// <summary>The same for each <see cref="OverloadCause.Number"/>.</summary>
+    internal readonly long[] Refusals = new long[OverloadCause.All.Count];
+
     /// <summary>Peer messages that were dropped because a shard's queue was full. Raft sends them again.</summary>
     public long RaftMessagesDropped;
 

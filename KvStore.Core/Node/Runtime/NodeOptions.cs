@@ -37,7 +37,7 @@ public sealed record NodeOptions
     public long WalRetentionBytes { get; init; } = 1L << 30;
 
     /// <summary>
-    /// The bytes of one partition's entries that may wait for a majority. Beyond this, writes are refused as overloaded. It exceeds the largest entry, so that
+    /// The bytes of one partition's entries that may wait for a majority. Beyond this, writes wait in front of the log. It exceeds the largest entry, so that
     /// others fit beside that one.
     /// </summary>
     public int MaxGroupUncommittedBytes { get; init; } = 32 << 20;

@@ -1,15 +1,18 @@
 namespace KvStore.Core.Node.Runtime;
 
-/// <summary>Tells a sustained overload from a burst, which retries absorb. Any thread.</summary>
-internal sealed class OverloadPeriod(long minDurationNs)
+/// <summary>Whether refusals have lasted long enough for the status to report them. Any thread.</summary>
+internal sealed class OverloadPeriod
 {
-    private const long MaxGapNs = 2_000_000_000;
+    /// <summary>An overload ends this long after its last refusal.</summary>
+    public const long MaxGapNs = 2_000_000_000;
+
+    private const long MinDurationNs = 1_000_000_000;
 
     private readonly Lock _gate = new();
     private long _firstNs;
     private long _lastNs = -MaxGapNs;
 
-    /// <summary>A write was refused, or has waited too long.</summary>
+    /// <summary>A write was refused.</summary>
     public void Note(long nowNs)
     {
         lock (_gate)
@@ -21,6 +24,6 @@ internal sealed class OverloadPeriod(long minDurationNs)
 
     public bool IsSustained(long nowNs)
     {
-        lock (_gate) return nowNs - _lastNs < MaxGapNs && _lastNs - _firstNs >= minDurationNs;
+        lock (_gate) return nowNs - _lastNs < MaxGapNs && _lastNs - _firstNs >= MinDurationNs;
     }
 }

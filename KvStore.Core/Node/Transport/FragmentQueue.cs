@@ -13,9 +13,8 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
 {
     public const long MaxBytes = 64L << 20;
 
-    /// <summary>A host is backlogged while so many of its requests wait, and one of them for this long.</summary>
+    /// <summary>Fewer requests of a host are no backlog, however long they take on a narrow link.</summary>
     private const int MinBacklog = 16;
-    private const long MaxWaitNs = 400_000_000;
 
     private const ulong Own = 0;
     private const ulong Clients = 1;
@@ -29,6 +28,7 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
 
     /// <summary>For each host, when its waiting requests arrived (ns since boot).</summary>
     private readonly Dictionary<ulong, LinkedList<long>> _arrivals = [];
+    private StandingQueue _standing;
     private FragmentedFrame? _newest;
     private ulong _nextNumber = firstNumber;
     private long _ownBytes;
@@ -104,7 +104,8 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
     }
 
     public bool IsBacklogged(ulong host, long nowNs) =>
-        _arrivals.GetValueOrDefault(host) is { Count: >= MinBacklog, First.Value: var oldestNs } && nowNs - oldestNs > MaxWaitNs;
+        _arrivals.GetValueOrDefault(host) is { Count: >= MinBacklog, First.Value: var oldestNs }
+        && _standing.TryShed(nowNs - oldestNs, StandingQueue.TargetNs(baseWriteNs: 0), nowNs);
 
     /// <summary>Counts a request as waiting, and returns the action that begins it.</summary>
     private Action Track(FragmentedFrame frame, ulong host, long nowNs)
@@ -115,6 +116,7 @@ internal sealed class FragmentQueue(ulong firstNumber, long maxBytes)
         {
             arrivals.Remove(arrival);
             if (arrivals.Count == 0) _arrivals.Remove(host);
+            if (_arrivals.Count == 0) _standing.OnDrained();
             Begin(frame);
         };
     }

@@ -88,7 +88,7 @@ internal sealed class FragmentSender(
             return (int)Math.Max(SmallBytes, (_queues.TryGetValue(to, out var queue) ? queue.CapacityFor(client) : queueBytes) - MaxOverheadBytes);
     }
 
-    /// <summary>Whether a request of this size would wait too long behind the others of its host.</summary>
+    /// <summary>Whether the link is overloaded, and a request of this size would wait too long behind those of its host.</summary>
     public bool IsBacklogged(NodeId to, in ClientAddress client, int bytes)
     {
         if (bytes <= SmallBytes) return false;

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
@@ -57,8 +58,11 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the call ends with "too many requests", although its method has thrown nothing.</summary>
     public bool IsShed { get; set; }
 
-    /// <inheritdoc cref="EtcdMethod.MayBeShed"/>
-    public bool MayBeShed { get; set; }
+    /// <summary>The flow of its writes. Null unless <see cref="EtcdMethod.MayBeShed"/>.</summary>
+    public WriteFlow? Flow { get; set; }
+
+    /// <summary>Whether the node has refused the call for overload, and so has counted it.</summary>
+    public bool WasRefusedByNode { get; set; }
 
     public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
 

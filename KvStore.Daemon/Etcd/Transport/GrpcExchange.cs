@@ -34,7 +34,8 @@ internal sealed class GrpcExchange : EtcdExchange
         if (failure?.Code == GrpcCode.Unimplemented) fields.GrpcAcceptEncoding = "identity";
         if (failure is not null) fields.GrpcMessage = PercentEncoded(failure.Message);
 
-        // An unknown method may be a stream, whose client waits for the status. A caller without a slot may hold none.
+        // An unknown method may be a stream, whose client waits for the status.
+        // A caller without a connection slot must not keep a stream open.
         var awaitsRequest = failure is { Code: not GrpcCode.Unimplemented } && !IsStream && Connection.HasSlot;
         return awaitsRequest ? SkipRequestAsync() : default;
     }

@@ -18,7 +18,8 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
     /// <param name="link">The connection owns it.</param>
     public HttpConnection(ILink link, IPEndPoint local)
     {
-        (_link, Input, Output, Transport, LocalAddress) = (link, new LinkReader(link.Input), new LinkWriter(link), this, local.Address);
+        Writer = new LinkWriter(link);
+        (_link, Input, Transport, LocalAddress) = (link, new LinkReader(link.Input, Writer), this, local.Address);
         Features.Set(this);
     }
 
@@ -32,7 +33,9 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
 
     public PipeReader Input { get; }
 
-    public PipeWriter Output { get; }
+    public PipeWriter Output => Writer;
+
+    public LinkWriter Writer { get; }
 
     /// <summary>The address that the client has called.</summary>
     public IPAddress LocalAddress { get; }
@@ -53,7 +56,8 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
 
     public override ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _isAborted, 1) == 0) _link.EndSending();
+        // The last corked responses are lost only if the client does not read.
+        if (Interlocked.Exchange(ref _isAborted, 1) == 0 && Writer.UncorkAsync().AsTask().IsCompleted) _link.EndSending();
         _link.Dispose();
         _link.Input.Complete();
         _ended.TrySetResult();

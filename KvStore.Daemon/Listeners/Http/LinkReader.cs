@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Listeners.Http;
 /// Reports the end of the input only when Kestrel has examined all bytes before it. Kestrel takes a body for truncated if the end comes with it, so a client
 /// that closes its sending half at once would lose a complete request.
 /// </summary>
-internal sealed class LinkReader(PipeReader input) : PipeReader
+internal sealed class LinkReader(PipeReader input, LinkWriter output) : PipeReader
 {
     private ReadOnlySequence<byte> _buffer;
 
@@ -16,7 +16,12 @@ internal sealed class LinkReader(PipeReader input) : PipeReader
     private long _examined;
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) => Shown(await input.ReadAsync(cancellationToken));
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        if (output.IsCorked && TryRead(out var buffered)) return buffered;
+        await output.UncorkAsync();
+        return Shown(await input.ReadAsync(cancellationToken));
+    }
 
     public override bool TryRead(out ReadResult result)
     {

@@ -7,7 +7,19 @@ namespace KvStore.Daemon.Listeners.Http;
 /// <summary>Collects what Kestrel writes, and sends it with one call at each flush. It holds no buffer between two responses.</summary>
 internal sealed class LinkWriter(ILink link) : PipeWriter
 {
+    private const int MaxCorkedBytes = 32 << 10;
+
     private FrameBuffer? _buffer;
+
+    /// <summary>While this is set, responses share a send. Whatever may wait must call <see cref="UncorkAsync"/> first.</summary>
+    public bool IsCorked { get; set; }
+
+    public ValueTask<FlushResult> UncorkAsync()
+    {
+        if (!IsCorked) return default;
+        IsCorked = false;
+        return FlushAsync();
+    }
 
     public override Memory<byte> GetMemory(int sizeHint = 0) => (_buffer ??= new FrameBuffer()).GetMemory(sizeHint);
 
@@ -17,7 +29,7 @@ internal sealed class LinkWriter(ILink link) : PipeWriter
 
     public override async ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
-        if (_buffer is not { Length: > 0 } sending) return default;
+        if (_buffer is not { Length: > 0 } sending || (IsCorked && sending.Length < MaxCorkedBytes)) return default;
         _buffer = null;
         using (sending) return new FlushResult(isCanceled: false, isCompleted: !await link.SendAsync(sending.WrittenMemory));
     }

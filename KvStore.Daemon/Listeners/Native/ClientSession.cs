@@ -111,9 +111,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         if (!fits) _isBehind = true;
         if (!fits && answer.Type.IsReadReply())
         {
-            RefuseAsOverloaded(
-                requestId,
-                "requests and answers of the client's host take too much of this node's memory: read answers as they come, or ask for less at a time");
+            RefuseAsOverloaded(requestId, OverloadCause.UnreadAnswers);
         }
         else if (!_channel.TrySend(answer.Type, requestId, body, _replyOptions) && body.Length > Limits.ReplyBytes)
         {
@@ -206,7 +204,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     private bool RefuseLarge(in Frame frame)
     {
         _host.CountFrameReceived();
-        RefuseAsOverloaded(frame.RequestId, "too many requests arrive at this node at once: there is no memory for this one", frame.Type.HasEffect());
+        var hasEffect = frame.Type.HasEffect();
+        var message = _host.NoteOverload(OverloadCause.Memory, hasEffect ? RequestKind.Put : RequestKind.Get);
+        _channel.SendError(frame.RequestId, KvError.Overloaded, message, hasEffect);
         return true;
     }
 
@@ -219,7 +219,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
                 _channel.TrySend(FrameType.Pong, frame.RequestId, default);
                 return true;
             case FrameType.Pong:
-                _probe.OnPong(_clock.BootTimeNs);
+                _probe.OnPong(StandingQueue.TargetNs(_host.BaseWriteNs), _clock.BootTimeNs);
                 return true;
             case FrameType.Hello:
                 _channel.SendError(0, KvError.InvalidRequest, "a second Hello");
@@ -266,7 +266,8 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Sink = isPoll ? _polls ??= new PollSink(this) : this,
             Id = frame.RequestId,
             DeadlineNs = nowNs + (remainingMs * 1_000_000),
-            WaitedNs = _probe.WaitNs(nowNs),
+            IsExcess = frame.Type == FrameType.Write && _probe.TryShed(
+                _connection.EmptyReads, StandingQueue.TargetNs(_host.BaseWriteNs, body.Span.Length), nowNs),
             Principal = principal,
             Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin) : null,
             Client = _address,

@@ -4,6 +4,7 @@ using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Api;
 using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Listeners;
@@ -108,10 +109,11 @@ internal sealed class ApiListenerTests
         Task<Socket> BeginUploadAsync() => _api.BeginAsync($"PUT /v1/keys/k {s_head}Expect: 100-continue\r\nContent-Length: {Limits.ValueBytes}\r\n\r\n");
     }
 
-    [TestCase(PipelineAdmission.MinWrites, "PUT /v1/keys/k", 429)]
-    [TestCase(PipelineAdmission.MinWrites, "DELETE /v1/leases/k?lease=0000000000000007", 507)]
-    [TestCase(PipelineAdmission.MinWrites - 1, "PUT /v1/keys/k", 507)]
-    public async Task A_write_that_has_waited_in_a_pipeline_is_refused_if_the_node_is_busy(int others, string request, int status)
+    [TestCase(ApiAdmission.MinWrites, 5, "PUT /v1/keys/k", 429)]
+    [TestCase(ApiAdmission.MinWrites, 1, "PUT /v1/keys/k", 507)]
+    [TestCase(ApiAdmission.MinWrites, 5, "DELETE /v1/leases/k?lease=0000000000000007", 507)]
+    [TestCase(ApiAdmission.MinWrites - 1, 5, "PUT /v1/keys/k", 507)]
+    public async Task A_write_in_a_standing_pipeline_is_refused_if_the_node_is_busy(int others, int seconds, string request, int status)
     {
         var put = $"PUT /v1/keys/k {s_head}Content-Length: 0\r\n\r\n";
         for (var i = 0; i < others; i++) Own(await _api.BeginAsync(put));
@@ -120,7 +122,7 @@ internal sealed class ApiListenerTests
         var responses = ApiClient.ReadToEndAsync(Own(await _api.BeginAsync($"{put}{request} {s_head}Content-Length: 0\r\nConnection: close\r\n\r\n")));
         await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
 
-        _clock.Advance(1_000_000_000);
+        _clock.Advance(seconds * 1_000_000_000L);
         await Eventually.HoldsAsync(() =>
         {
             if (_host.Requests.TryDequeue(out var write)) write.Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
@@ -128,7 +130,41 @@ internal sealed class ApiListenerTests
         });
 
         (await responses).Split("HTTP/1.1 ")[1..].Select(response => response[..3]).ShouldBe(["507", $"{status}"]);
-        _host.Notes.Contains("shedding").ShouldBe(status == 429);
+        _host.Notes.Contains(OverloadCause.ConnectionBacklog.Name).ShouldBe(status == 429);
+    }
+
+    [TestCase("")]
+    [TestCase("PUT /v1/ke")]
+    [TestCase("GET /v1/keys/k HEAD\r\n")]
+    public async Task The_refusals_of_a_pipeline_do_not_wait_for_what_follows_them(string next)
+    {
+        var put = $"PUT /v1/keys/k {s_head}Content-Length: 0\r\n\r\n";
+        for (var i = 0; i < ApiAdmission.MinWrites; i++) Own(await _api.BeginAsync(put));
+        await Eventually.HoldsAsync(() => _host.Requests.Count == ApiAdmission.MinWrites);
+        _host.Requests.Clear();
+        var socket = Own(await _api.BeginAsync(put + put + put + next.Replace("HEAD", s_head)));
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+
+        _clock.Advance(5_000_000_000);
+        _host.Requests.Single().Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+
+        var buffer = new byte[8_192];
+        await Eventually.HoldsAsync(() =>
+            socket.Available > 0 && buffer.AsSpan(0, socket.Receive(buffer, SocketFlags.Peek)).Count("HTTP/1.1 429"u8) == 2);
+    }
+
+    [Test]
+    public async Task A_write_beyond_the_window_waits_until_its_time_is_up()
+    {
+        var value = new string('v', 9 << 20);
+        Task[] large = [_api.SendAsync("PUT /v1/keys/a", value), _api.SendAsync("PUT /v1/keys/b", value)];
+        await Eventually.HoldsAsync(() => _host.Requests.Count == 2);
+
+        (await _api.SendAsync("PUT /v1/keys/c?timeout=100ms", "v")).Expect(429)["outcome"].ShouldBe("not_applied");
+
+        _host.Notes.ShouldBe([OverloadCause.ConcurrentWrites.Name]);
+        foreach (var write in _host.Requests) write.Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+        await Task.WhenAll(large);
     }
 
     [Test]
@@ -402,17 +438,5 @@ internal sealed class ApiListenerTests
     {
         _owned.Push(disposable);
         return disposable;
-    }
-
-    private sealed class SkippingClock : IClock
-    {
-        private readonly SystemClock _system = new();
-        private long _skippedNs;
-
-        public long BootTimeNs => _system.BootTimeNs + Volatile.Read(ref _skippedNs);
-
-        public long WallMs => _system.WallMs;
-
-        public void Advance(long ns) => Interlocked.Add(ref _skippedNs, ns);
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Peers;
@@ -86,7 +87,11 @@ internal sealed class StubHost : IListenerHost
 
     public long BaseWriteNs => 0;
 
-    public void NoteShedding() => Notes.Enqueue("shedding");
+    public string NoteOverload(OverloadCause cause, RequestKind kind, string? message = null)
+    {
+        Notes.Enqueue(cause.Name);
+        return cause.MessageOn("n1");
+    }
 
     public void NoteRefusal(string origin, string reason) => Notes.Enqueue(reason);
 

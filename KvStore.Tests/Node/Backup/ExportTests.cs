@@ -58,6 +58,7 @@ public sealed class ExportTests
         SimReply BeginFor(ulong host) => cluster.Await(Send(cluster, 1, Begin(cluster), new ClientAddress(host, 1)));
         for (var i = 0; i < 64; i++) BeginFor(1).Type.ShouldBe(FrameType.ExportReply);
         BeginFor(1).Error!.Code.ShouldBe(KvError.Overloaded);
+        cluster.Running.Sum(node => node.Counters.Refusals[OverloadCause.Quota.Number]).ShouldBe(1);
         BeginFor(2).Type.ShouldBe(FrameType.ExportReply);
         cluster.World.RunFor(40_000_000_000);
         BeginFor(1).Type.ShouldBe(FrameType.ExportReply);

@@ -26,6 +26,7 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
 
     public async Task RunAsync(CancellationToken stop)
     {
+        if (!OperatingSystem.IsLinux()) throw new PlatformNotSupportedException();
         using var self = Process.GetCurrentProcess();
         var all = (long)self.ProcessorAffinity;
         var first = all & -all;

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -76,6 +77,7 @@ internal sealed class LatchTests
 
         var failed = replies.Where(each => each.Reply.Type != FrameType.EtcdWriteReply).ToList();
         failed.Select(each => (each.Key, each.Reply.Error!.Code)).Distinct().ShouldBe([("hot", KvError.Overloaded)]);
+        OpenLoad.MustBeRefused(cluster, failed.Select(each => each.Reply), OverloadCause.KeyContention);
         (replies.Count - failed.Count).ShouldBeGreaterThan(1_300);
     }
 

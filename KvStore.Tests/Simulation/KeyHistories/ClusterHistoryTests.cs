@@ -36,6 +36,23 @@ internal sealed class ClusterHistoryTests
     }
 
     [Test]
+    public void Writers_cannot_outrun_the_trimming()
+    {
+        using var cluster = Started(SimCluster.SmallOptions with { HistoryBytes = 50_000 });
+        Enable(cluster, "{shop}/");
+        var primary = cluster.LeaderOf(Key);
+        var replies = new List<SimReply>();
+
+        for (var i = 0; i < 200; i++)
+        {
+            replies.Add(cluster.Put(primary, $"{Key}{i}", new string('v', 30_000), timeoutMs: 5));
+            cluster.World.RunFor(Second / 100);
+        }
+
+        OpenLoad.MustBeRefused(cluster, replies, OverloadCause.HistorySize);
+    }
+
+    [Test]
     public void A_merged_write_keeps_its_author_and_has_the_times_of_its_write_and_its_merge()
     {
         using var cluster = Started(SimCluster.SmallOptions);

@@ -36,7 +36,7 @@ internal static class EarlyApplyBugs
             Story = "A_primary_that_a_configuration_deposes",
         },
         new("unbounded-wal-queue", "the writes that wait for the primary's WAL are limited",
-            new PlantedEdit("KvStore.Core/Node/Replicas/Writes/WriteAdmission.cs", "shard.Log.Wal.PendingBytes", "0L"))
+            new PlantedEdit("KvStore.Core/Node/Replicas/Writes/WriteChecks.cs", "shard.Log.Wal.PendingBytes", "0L"))
         {
             Story = "Writes_are_refused_when_too_many_wait_for_the_WAL",
         },

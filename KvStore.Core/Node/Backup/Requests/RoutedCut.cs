@@ -37,7 +37,7 @@ internal sealed class RoutedCut(Coordinator coordinator, in RequestContext conte
         }
     }
 
-    private void OnRefused(WriteVerdict verdict) => EndWithError(KvError.ConditionFailed, verdict switch
+    private void OnRefused(WriteEnd end) => EndWithError(KvError.ConditionFailed, end.Verdict switch
     {
         WriteVerdict.Expired => $"pending writes were not applied within {cut.LimitMs} ms",
         WriteVerdict.Overloaded => "too many writes are waiting",

@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Cluster.Health;
 /// stay on a busy one, because the load would follow them, and each election would wait behind it.
 /// <para>
 /// The detector is part of a loop. Admission derives the wait that it allows from <see cref="LoadState.BaseWriteNs"/>.
-/// Its refusals mark the node as overloaded, and that mark returns in the next samples, here and on the peers. It has
+/// Its queues mark this node as overloaded in the next samples, and its refusals do so on the peers. That mark has
 /// two effects. The disk counts as saturated, so it may take longer before it counts as bad. And the base time cannot
 /// rise while there is a queue, so a queue never justifies a longer one.
 /// </para>
@@ -84,7 +84,7 @@ internal sealed class LoadDetector
             HasDiskBacklog = hasBacklog,
             SyncNs = syncNs,
             BaseWriteNs = _baseWriteNs,
-            WriteRateLimits = sample.IsOverloaded ? WriteRateLimits(sample) : null,
+            WriteRateLimits = WriteRateLimits(sample),
         };
     }
 
@@ -123,7 +123,7 @@ internal sealed class LoadDetector
     /// <summary>A write stall keeps entries out of the WAL, whose syncs look healthy while table writes hang.</summary>
     private void TrackFlushes(in LoadSample sample)
     {
-        // The rate limit of an overloaded node would postpone the stall, and so hide the hang.
+        // A rate limit would postpone the stall, and so hide the hang.
         if (!sample.HasWriteStall && sample.WriteRateLimit == 0) _progress = null;
         else if (sample.TableBytes != _progress?.TableBytes) _progress = (sample.TableBytes, sample.NowNs);
         if (sample.NowNs - _progress?.AtNs > HungFlushNs) _symptom = (DiskState.HungFlush, sample.NowNs + RememberedNs);

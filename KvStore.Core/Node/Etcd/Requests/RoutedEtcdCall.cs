@@ -4,6 +4,7 @@ using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Admission;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Requests;
@@ -198,12 +199,15 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
         var written = check.Accesses.FindAll(access => access.Writes).ConvertAll(access => access.Keys);
         var namesKeys = written.Count > 0;
-        replica.Latches.Acquire(new Latch(namesKeys ? new KeySet(written) : null, DeadlineNs)
+        var claim = new Latch(namesKeys ? new KeySet(written) : null, DeadlineNs)
         {
+            Term = replica.Raft.Term,
             Reads = namesKeys ? new KeySet(check.Reads) : null,
             Granted = latch => Compute(latch, mayWait: false),
-            Refused = verdict => Take(null, WriteEnd.Refused(verdict)),
-        });
+            Refused = end => Take(null, end),
+        };
+        var flow = namesKeys ? FlowOf(takesSpace: call.DeleteRange is null) : (WriteFlow?)null;
+        Shard.Admission.Admit(new QueuedWrite(Partition, flow, BodyBytes, Shard.NowNs, DeadlineNs) { Latch = claim });
     }
 
     /// <summary>The leader is a node id here. The listener replaces it by a member id.</summary>

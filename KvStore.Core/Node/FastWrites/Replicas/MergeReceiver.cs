@@ -12,7 +12,7 @@ internal sealed class MergeReceiver
     private readonly Shard _shard;
     private readonly Replica _replica;
     private readonly RaftNode _raft;
-    private readonly WriteAdmission _admission;
+    private readonly WriteChecks _admission;
     private readonly ApplyQueue _applies;
 
     /// <summary>
@@ -22,7 +22,7 @@ internal sealed class MergeReceiver
     private readonly Dictionary<NodeId, ulong> _logged = [];
     private Term _term;
 
-    public MergeReceiver(Shard shard, Replica replica, RaftNode raft, WriteAdmission admission, ApplyQueue applies)
+    public MergeReceiver(Shard shard, Replica replica, RaftNode raft, WriteChecks admission, ApplyQueue applies)
     {
         (_shard, _replica, _raft, _admission, _applies) = (shard, replica, raft, admission, applies);
         applies.Merged = OnMerged;

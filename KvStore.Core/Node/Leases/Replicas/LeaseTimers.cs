@@ -17,7 +17,7 @@ namespace KvStore.Core.Node.Leases.Replicas;
 /// the renewal, whatever the wall clocks say. A leader times a version that it has not seen applied from when it finds it in the store. The revocation names
 /// the version, so it fails if a renewal enters the log first.
 /// </remarks>
-internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission admission)
+internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admission)
 {
     private const long SecondNs = 1_000_000_000;
 

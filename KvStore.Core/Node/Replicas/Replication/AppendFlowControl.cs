@@ -30,7 +30,7 @@ internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue a
     /// This node's fast writes would wait behind them. The limit in time spares a follower that the quorum needs.
     /// </summary>
     private bool IsDiskBehind => shard.Log.Wal.PendingBytes > shard.Context.Options.MaxNodeUncommittedBytes
-        || (raft.Commit > raft.Durable && shard.Log.Wal.QueueWaitNs > shard.Backlog.MaxWaitNs);
+        || (raft.Commit > raft.Durable && shard.Log.Wal.QueueWaitNs > 2 * shard.Admission.TargetNs());
 
     private bool HasCapacityFor(int bytes) => !IsInstalling && !applies.IsFull && !IsEngineFull && !IsDiskBehind
         && shard.Log.HasCapacityFor(bytes) && HeapLimit.AdmitsReplication(bytes);

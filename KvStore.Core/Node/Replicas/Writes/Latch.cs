@@ -19,7 +19,7 @@ internal sealed class Latch(KeySet? keys, long deadlineNs)
     public Action<Latch>? Granted { get; init; }
 
     /// <summary>Runs instead of <see cref="Granted"/>.</summary>
-    public Action<WriteVerdict>? Refused { get; init; }
+    public Action<WriteEnd>? Refused { get; init; }
 
     /// <summary>Set if this is only the place of a plain write that waits behind a latch.</summary>
     public PendingWrite? Waiting { get; init; }
@@ -30,6 +30,9 @@ internal sealed class Latch(KeySet? keys, long deadlineNs)
     public Term Term { get; set; }
 
     public long QueuedNs { get; set; }
+
+    /// <summary>What its write takes of the shard's window while it is computed. A latch that must wait returns it.</summary>
+    public long WindowCost { get; set; }
 
     /// <summary>The round of read confirmations that it has joined while it waited, or 0.</summary>
     public ulong Round { get; set; }

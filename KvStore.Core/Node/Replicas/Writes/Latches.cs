@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Backup.Replicas;
 using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -45,6 +46,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     private readonly KeyCounts _read = new();
     private readonly KeyCounts _written = new();
     private int _copiedKeys;
+    private StandingQueue _standing;
 
     /// <summary>It is valid for one term, because another leader may replace the entries.</summary>
     private (UnappliedKeys? Keys, Term Term) _unapplied;
@@ -53,15 +55,18 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
 
     public bool IsEmpty => _queue.Count == 0;
 
+    public bool IsFull => _queue.Count >= MaxWaiting;
+
     /// <summary>Queues a latch. <see cref="Advance"/> decides about it.</summary>
     public void Acquire(Latch latch)
     {
         (latch.Term, latch.QueuedNs) = (raft.Term, shard.NowNs);
         if (latch.IsCut) Pauses.Begin(latch, shard.NowNs);
         latch.SharesKey = _written.HasAny(latch.Reads) || _read.HasAny(latch.Writes);
-        if (_queue.Count >= MaxWaiting || WouldWaitTooLong(latch))
+        if (IsFull || TryShed(latch))
         {
             Refuse(latch, WriteVerdict.Overloaded);
+            LeaveWindow(latch);
             return;
         }
 
@@ -103,6 +108,8 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
             if (raft.Role != RaftRole.Leader || latch.Term != raft.Term) Refuse(latch, WriteVerdict.NotPrimary);
             else if (shard.NowNs >= latch.DeadlineNs) Refuse(latch, WriteVerdict.Expired);
             else if (!latch.IsReleased && !latch.IsGranted && !IsBlocked(at)) Continue(latch);
+            else if (IsLate(latch)) Shed(latch);
+            if (!latch.IsGranted) LeaveWindow(latch);
 
             // A call that waits for another often fails its comparison, and then needs a confirmed leader.
             if (latch is { Round: 0, IsGranted: false, IsReleased: false, IsCut: false, Waiting: null })
@@ -122,8 +129,20 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     private void RemoveReleased()
     {
         foreach (var latch in _queue)
-            if (latch.IsReleased) Count(latch, -1);
+        {
+            if (!latch.IsReleased) continue;
+            Count(latch, -1);
+            LeaveWindow(latch);
+        }
+
         _queue.RemoveAll(static latch => latch.IsReleased);
+        if (_queue.Count < FewWaiting) _standing.OnDrained();
+    }
+
+    private void LeaveWindow(Latch latch)
+    {
+        shard.Admission.Window.Remove(latch.WindowCost);
+        latch.WindowCost = 0;
     }
 
     private void Count(Latch latch, int times)
@@ -134,17 +153,30 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
     }
 
     /// <summary>The transactions of one key commit one by one. Cuts and revocations name no keys, and always queue.</summary>
-    private bool WouldWaitTooLong(Latch latch)
+    private bool TryShed(Latch latch)
     {
         if (_queue.Count < FewWaiting || latch.Writes is null) return false;
+        var targetNs = shard.Admission.TargetNs();
         foreach (var earlier in _queue)
         {
-            if (shard.NowNs - earlier.QueuedNs <= shard.Backlog.MaxWaitNs) break;
+            var waitNs = shard.NowNs - earlier.QueuedNs;
+            if (waitNs <= targetNs) break;
             if (earlier is { IsGranted: false, IsReleased: false, Writes: not null } && latch.WaitsFor(earlier))
-                return true;
+                return _standing.TryShed(waitNs, targetNs, shard.NowNs);
         }
 
         return false;
+    }
+
+    /// <summary>Under overload, a call that would only time out is refused, so that its client knows the outcome.</summary>
+    private bool IsLate(Latch latch) => latch is { IsGranted: false, IsReleased: false, Writes: not null }
+        && _standing.IsOverloaded(shard.NowNs)
+        && shard.NowNs - latch.QueuedNs > StandingQueue.MaxWaitNs(latch.DeadlineNs - latch.QueuedNs);
+
+    private void Shed(Latch latch)
+    {
+        _standing.OnExcess(shard.NowNs);
+        Refuse(latch, WriteVerdict.Overloaded);
     }
 
     private static void Refuse(Latch latch, WriteVerdict verdict)
@@ -152,8 +184,10 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         var waits = !latch.IsReleased && !latch.IsGranted;
         latch.IsReleased = true;
         if (!waits) return;
-        if (latch.Waiting is { } write) write.Completion.Complete(write, WriteEnd.Refused(verdict));
-        else latch.Refused!(verdict);
+        var isExcess = verdict == WriteVerdict.Overloaded;
+        var end = isExcess ? WriteEnd.Overloaded(OverloadCause.KeyContention) : WriteEnd.Refused(verdict);
+        if (latch.Waiting is { } write) write.Completion.Complete(write, end);
+        else latch.Refused!(end);
     }
 
     private bool MustWait(ReadOnlySpan<byte> write)

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -75,7 +76,7 @@ public enum WriteVerdict : byte
     /// <summary>Refused before it had an index: its idempotency id is long-lived, and the partition's ids are at their limit.</summary>
     TooManyIds,
 
-    /// <summary>Refused before it had an index: see <see cref="Runtime.ClusterTime.IsTtlInDoubt"/>.</summary>
+    /// <summary>Refused before it had an index: see <see cref="ClusterTime.IsTtlInDoubt"/>.</summary>
     ClocksDisagree,
 }
 
@@ -91,6 +92,11 @@ public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, 
 
     /// <inheritdoc cref="PartitionStateMachine.Outcome.EtcdRevision"/>
     public long EtcdRevision { get; init; }
+
+    /// <summary>Set if the verdict is <see cref="WriteVerdict.Overloaded"/>.</summary>
+    internal OverloadCause? Cause { get; private init; }
+
+    internal static WriteEnd Overloaded(OverloadCause cause) => Refused(WriteVerdict.Overloaded) with { Cause = cause };
 
     public static WriteEnd Refused(WriteVerdict verdict, NodeId leader = default) => new(verdict, Revision.None, false, default, leader);
 }
@@ -169,9 +175,6 @@ public sealed class PendingWrite
 
     /// <summary>Null if the write passes any overload, as renewals and the node's own writes do.</summary>
     internal WriteFlow? Flow { get; set; }
-
-    /// <summary>Set when the shard has admitted a write that has a <see cref="Flow"/>.</summary>
-    internal WriteBacklog.Ticket? Ticket { get; set; }
 
     /// <summary>The granted latch under which the write was computed, if it was.</summary>
     internal Latch? Latch { get; set; }

@@ -2,8 +2,8 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Replicas.Writes;
 
-/// <summary>The writes that <see cref="WriteBacklog"/> weighs together: those of one token or operator on one host.</summary>
-/// <param name="TakesSpace">Deletions and lock releases are a flow of their own, so they pass their client's puts.</param>
+/// <summary>The writes that admission weighs together: those of one token or operator on one host.</summary>
+/// <param name="TakesSpace">Deletions and lock releases are a flow of their own, so they are not refused with their client's puts.</param>
 internal readonly record struct WriteFlow(ulong Host, AuthorKind Kind, string Name, bool TakesSpace)
 {
     /// <param name="author">Null if a peer has forwarded the write without it.</param>

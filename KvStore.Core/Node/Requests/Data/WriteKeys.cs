@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
@@ -28,21 +27,20 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
     void IRequest<WriteKeys>.Run(Coordinator coordinator, in RequestContext context)
     {
         if ((_view.Check() ?? CheckHere(coordinator)) is { } fault) coordinator.Refuse<WriteKeys>(context, fault);
-        else if (HasWaitedTooLong(coordinator, context)) Shed(coordinator, context);
+        else if (MustShed(context)) Shed(coordinator, context);
         else if (_view.PerPartition && _view.Count > 1) GatheredBatch.Start(coordinator, context, _view);
         else coordinator.Route(new RoutedWrite(coordinator, context, coordinator.ThisNode.Topology.PartitionOf(_view.First.Key), _view));
     }
 
     private static void Shed(Coordinator coordinator, in RequestContext context)
     {
-        coordinator.NoteShedding();
-        coordinator.Refuse<WriteKeys>(context, new RequestFault(KvError.Overloaded, "too many writes are queued on the connection"));
+        var message = coordinator.NoteRefusal(OverloadCause.ConnectionBacklog, RequestKind.Put);
+        context.Reply(ErrorReply.Refusal(KvError.Overloaded, message, isWrite: true));
     }
 
     /// <summary>Renewals and lock releases pass, because they may share their connection with a bulk load.</summary>
-    private bool HasWaitedTooLong(Coordinator coordinator, in RequestContext context) =>
-        context.WaitedNs > WriteBacklog.TargetNsFor(_view.Encoded.Length, coordinator.ThisNode.BaseWriteNs)
-        && _view.First.Kind is not (WriteKind.Renew or WriteKind.Revoke);
+    private bool MustShed(in RequestContext context) =>
+        context.IsExcess && _view.First.Kind is not (WriteKind.Renew or WriteKind.Revoke);
 
     /// <summary>Checks what depends on the cluster: its feature level, the expiry of the idempotency id, and whether the batch can be atomic.</summary>
     private RequestFault? CheckHere(Coordinator coordinator)

@@ -26,8 +26,7 @@ internal sealed class Forwarder(Coordinator coordinator, NodeContext node, Heart
         // The primary cannot see this wait, so its own admission does not limit it.
         if (request.IsWrite && node.Fragments.IsBacklogged(next, request.Client, request.BodyBytes))
         {
-            coordinator.NoteShedding();
-            request.EndWithError(KvError.Overloaded, "too many large writes wait for the connection to the primary");
+            request.EndOverloaded(OverloadCause.PeerLink);
             return true;
         }
 

@@ -40,11 +40,13 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
     /// <summary>Queues a client's write at its shard. If the queue is full, it releases the write, and returns false.</summary>
     protected bool TryPost(Shard shard, PendingWrite write)
     {
-        if (!write.IsRenewal && !write.IsSystem) write.Flow = WriteFlow.Of(Client.Host, FlowAuthor, WriteEntry.TakesSpace(write.Payload));
+        if (!write.IsRenewal && !write.IsSystem) write.Flow = FlowOf(WriteEntry.TakesSpace(write.Payload));
         if (shard.TryPostWrite(write)) return true;
         write.Release();
         return false;
     }
+
+    protected WriteFlow FlowOf(bool takesSpace) => WriteFlow.Of(Client.Host, FlowAuthor, takesSpace);
 
     protected AccessToken? TokenNamed(string name) =>
         Coordinator.ThisNode.Topology.Tokens?.FirstOrDefault(token => token.Name == name);
@@ -85,11 +87,11 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 { Advice = "send it with a new id" });
                 break;
             case WriteVerdict.Overloaded when write is { IsDetached: true }:
-                EndWithError(KvError.Overloaded, $"too many fast writes on {NodeName} wait to be applied or merged");
+                EndOverloaded(end.Cause!);
                 break;
             case WriteVerdict.Overloaded:
                 if (TryRepeatAfterOverload()) break;
-                EndWithError(KvError.Overloaded, "too many writes are queued", leader: Coordinator.ThisNode.LeaderOf(Partition));
+                EndOverloaded(end.Cause!, leader: Coordinator.ThisNode.LeaderOf(Partition));
                 break;
             case WriteVerdict.TooManyLeases:
                 EndWithError(

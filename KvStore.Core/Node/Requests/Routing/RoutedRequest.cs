@@ -206,9 +206,12 @@ internal abstract class RoutedRequest
     public void EndWithError(KvError code, string message, IReadOnlyList<MissingNode>? missing = null, NodeId leader = default)
     {
         Coordinator.ThisNode.NoteRefusal(code, message);
-        if (_known == Outcome.Unknown) EndUnknown(code, message);
-        else End(Failure.Refusal(code, message, Type.HasEffect(), Concerns, missing, leader));
+        EndRefused(code, message, missing, leader);
     }
+
+    /// <param name="leader">Set if the primary refuses it, so that the client tries no other node.</param>
+    public void EndOverloaded(OverloadCause cause, NodeId leader = default) =>
+        EndRefused(KvError.Overloaded, Coordinator.ThisNode.NoteRefusal(cause), missing: null, leader);
 
     /// <inheritdoc cref="EndWithError(KvError, string, IReadOnlyList{MissingNode}?, NodeId)"/>
     public void EndWithError(in RequestFault fault) => EndWithError(fault.Code, fault.Message);
@@ -301,6 +304,12 @@ internal abstract class RoutedRequest
         using var body = new FrameBuffer();
         error.Encode(body);
         End(new Answer(FrameType.Error, body.Written), error.Code, error.Outcome);
+    }
+
+    private void EndRefused(KvError code, string message, IReadOnlyList<MissingNode>? missing, NodeId leader)
+    {
+        if (_known == Outcome.Unknown) EndUnknown(code, message);
+        else End(Failure.Refusal(code, message, Type.HasEffect(), Concerns, missing, leader));
     }
 
     private RequestTimes Note(in Answer answer, KvError error, Outcome outcome)

@@ -87,7 +87,7 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
     /// <summary>Releases the memory of the answers.</summary>
     protected void ForgetAnswers() => Forget(Interlocked.Exchange(ref _kept, 0));
 
-    protected RequestContext ContextOf(int position) => _context with { Sink = this, Id = (ulong)position, WaitedNs = 0 };
+    protected RequestContext ContextOf(int position) => _context with { Sink = this, Id = (ulong)position, IsExcess = false };
 
     /// <summary>Keeps one part's answer. Any thread, and several at a time, but each position once.</summary>
     protected abstract void Take(int position, in Answer answer);

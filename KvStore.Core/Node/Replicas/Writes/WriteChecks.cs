@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Etcd.StateMachine;
 using KvStore.Core.Node.FastWrites.Replicas;
+using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
@@ -9,8 +10,8 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Replicas.Writes;
 
-/// <summary>Decides whether a replica admits a write. A refused write has no index, and never has an effect.</summary>
-internal sealed class WriteAdmission(
+/// <summary>Decides whether a replica can log a write. A refused write has no index, and never has an effect.</summary>
+internal sealed class WriteChecks(
     Shard shard, RaftNode raft, PartitionStore store, SystemUsage usage, ApplyQueue applies, FollowerTracker followers,
     AppendFlowControl flowControl, DetachedWrites detached)
 {
@@ -35,8 +36,33 @@ internal sealed class WriteAdmission(
         && !applies.IsHalted && !applies.IsFull && !followers.IsUndecided && !followers.IsAlone
         && (Context.Storage().Pressure != WritePressure.DiskFull || FitsRenewal(0));
 
-    /// <summary>Returns why a write is refused, or null if it is admitted.</summary>
-    public WriteVerdict? RefusalOf(PendingWrite write)
+    /// <summary>Returns why a write is refused, or null if it may enter the log.</summary>
+    public WriteEnd? RefusalOf(PendingWrite write, LeaseTimers leases)
+    {
+        if ((FaultOf(write) ?? leases.RefusalOf(write)) is { } verdict) return WriteEnd.Refused(verdict);
+        var cause = write.Records is { MustReadAgain: true } ? OverloadCause.DiskReads
+            : write.IsDetached ? DetachedLimit()
+            : !write.IsRenewal ? LimitOf(write.EntryLength, hasHistory: write.NoteBytes > 0)
+            : applies.IsFull ? OverloadCause.ApplyQueue
+            : null;
+        return cause is null ? null : WriteEnd.Overloaded(cause);
+    }
+
+    /// <summary>Returns the limit in bytes that an entry would exceed now, or null.</summary>
+    public OverloadCause? LimitOf(int bytes, bool hasHistory)
+    {
+        if (Context.Storage().Pressure == WritePressure.Stall) return OverloadCause.WriteStall;
+        if (applies.IsFull) return OverloadCause.ApplyQueue;
+        if (IsMemoryFull) return OverloadCause.Uncommitted;
+        if (raft.UncommittedBytes > 0 && raft.UncommittedBytes + bytes > Context.Options.MaxGroupUncommittedBytes)
+            return OverloadCause.UncommittedPerPartition;
+
+        // Bulk writers could otherwise outrun the trimming.
+        var isHistoryFull = hasHistory && usage.KeyHistoryBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes;
+        return isHistoryFull ? OverloadCause.HistorySize : null;
+    }
+
+    private WriteVerdict? FaultOf(PendingWrite write)
     {
         // If its handover is slow, a stopping node would take such a write along, and hide it until its next start.
         if (write.Fast && Context.Leaving) return WriteVerdict.NotPrimary;
@@ -48,17 +74,11 @@ internal sealed class WriteAdmission(
         if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;
         if (!write.Fast && (followers.IsUndecided || (followers.IsAlone && !write.IsSystem))) return WriteVerdict.NoMajority;
         if (write.Records?.Corruption is not null) return WriteVerdict.Corrupt;
-        if (applies.IsFull || write.Records is { MustReadAgain: true }) return WriteVerdict.Overloaded;
         var pressure = Context.Storage().Pressure;
         if (pressure == WritePressure.DiskFull && !(write.IsRenewal ? FitsRenewal(write.EntryLength) : MakesSpace(write))) return WriteVerdict.DiskFull;
         if (write.IsRenewal) return null;
         if (usage.IdBytes > Context.Options.IdBytes && IdempotencyTable.IsLongLived(write.Payload, (long)Context.TimeMs))
             return WriteVerdict.TooManyIds;
-
-        // Bulk writers could otherwise outrun the trimming.
-        if (write.NoteBytes > 0 && usage.KeyHistoryBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes)
-            return WriteVerdict.Overloaded;
-        if (pressure == WritePressure.Stall || IsMemoryFull) return WriteVerdict.Overloaded;
         return null;
     }
 
@@ -69,16 +89,19 @@ internal sealed class WriteAdmission(
         if (raft.Role == RaftRole.Leader || !raft.Configuration.IsVoter(raft.Self) || applies.IsHalted || flowControl.IsInstalling || !detached.ShowsAll)
             return WriteVerdict.NotPrimary;
         if (!Context.Clock.IsAgreed && Expires(write)) return WriteVerdict.TimeUnknown; // With a clock that is behind, it would vanish at its merge.
-
-        // Committed entries must be applied first, or the write would count as not having seen them.
-        if (raft.Applied < raft.Commit) return WriteVerdict.Overloaded;
         if (write.Records?.Corruption is not null) return WriteVerdict.Corrupt;
         if (Context.Storage().Pressure == WritePressure.DiskFull || !shard.Log.HasCapacityFor(write.EntryLength)) return WriteVerdict.DiskFull;
+        return null;
+    }
+
+    private OverloadCause? DetachedLimit()
+    {
+        // Committed entries must be applied first, or the write would count as not having seen them.
+        if (raft.Applied < raft.Commit) return OverloadCause.DetachedWrites;
 
         // The extra quarter allows for replaced writes.
         var bytes = (Context.Counters.DetachedBytes * 5 / 4) + (Context.Counters.DetachedWrites * DetachedOverhead);
-        var isFull = bytes > Context.Options.QueueBytes(MaxDetachedBytes);
-        return isFull || write.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
+        return bytes > Context.Options.QueueBytes(MaxDetachedBytes) ? OverloadCause.DetachedWrites : null;
     }
 
     private static bool Expires(PendingWrite write)

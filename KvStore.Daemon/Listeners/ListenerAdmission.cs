@@ -1,0 +1,175 @@
+using System.Runtime.InteropServices;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>
+/// Limits the writes that the clients of an HTTP or etcd listener have in progress, as the native protocol's window
+/// does. Further writes wait here, by the rules of <see cref="StandingQueue"/>. So a burst takes the memory of one copy
+/// of each write at most, and an overload is refused before its bodies are read. Any thread.
+/// </summary>
+internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
+{
+    /// <summary>Beyond this, only flows below an equal share begin another write.</summary>
+    private const long WindowBytes = 16 << 20;
+
+    /// <summary>The memory of a request beside its body. So 1,024 small writes fill the window.</summary>
+    private const long OverheadBytes = 16 << 10;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(100);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<WriteFlow, Flow> _flows = [];
+    private long _bytes;
+    private int _writes;
+    private bool _isTicking;
+
+    /// <summary>The number of writes in progress.</summary>
+    public int Writes => Volatile.Read(ref _writes);
+
+    /// <summary>Returns true if the flow is overloaded, and its next write must be refused. That prolongs the overload.</summary>
+    public bool TryShed(in WriteFlow key)
+    {
+        lock (_gate) return _flows.TryGetValue(key, out var flow) && TryShed(flow);
+    }
+
+    /// <summary>Waits for a write's turn. Returns null if the write is refused.</summary>
+    /// <param name="isRead">Whether the listener has its body. If not, the caller calls <see cref="Turn.OnRead"/>.</param>
+    public ValueTask<Turn?> EnterAsync(in WriteFlow key, long bytes, TimeSpan timeout, bool isRead)
+    {
+        lock (_gate)
+        {
+            var flow = CollectionsMarshal.GetValueRefOrAddDefault(_flows, key, out _) ??= new Flow(key);
+            if (TryShed(flow)) return default;
+            var turn = new Turn(this, flow, bytes + OverheadBytes, isRead);
+            var passesUploads = flow.WaitsForLink && bytes <= OverheadBytes;
+            if (passesUploads || (flow.Waiting.Count == 0 && HasRoom(flow))) return new ValueTask<Turn?>(turn.Begin());
+            var waiter = new Waiter(turn, clock.BootTimeNs, StandingQueue.MaxWaitNs((long)timeout.TotalNanoseconds));
+            flow.Waiting.Enqueue(waiter);
+            if (!_isTicking) _ = KeepTickingAsync();
+            return new ValueTask<Turn?>(waiter.Task);
+        }
+    }
+
+    /// <summary>Ends the waits that have lasted too long. Returns true if writes still wait.</summary>
+    private bool Tick()
+    {
+        lock (_gate)
+        {
+            foreach (var flow in _flows.Values)
+                if (flow.Waiting.Count > 0) Tick(flow, clock.BootTimeNs);
+            return _isTicking = _flows.Values.Any(flow => flow.Waiting.Count > 0);
+        }
+    }
+
+    private async Task KeepTickingAsync()
+    {
+        _isTicking = true;
+        do await Task.Delay(s_tick);
+        while (Tick());
+    }
+
+    private void Tick(Flow flow, long nowNs)
+    {
+        var oldest = flow.Waiting.Peek();
+        var targetNs = StandingQueue.TargetNs(host.BaseWriteNs, oldest.Turn.Bytes);
+
+        // A refusal would not shorten the uploads.
+        var waitsForLink = flow.WaitsForLink;
+        if (waitsForLink) flow.Standing.OnDrained();
+        else flow.Standing.OnWait(nowNs - oldest.QueuedNs, targetNs, nowNs);
+        for (var left = flow.Waiting.Count; left > 0; left--)
+        {
+            var waiter = flow.Waiting.Dequeue();
+            var isLate = nowNs - waiter.QueuedNs > waiter.MaxWaitNs || flow.Standing.IsOverloaded(nowNs);
+            if (waitsForLink && (isLate || waiter == oldest)) waiter.SetResult(waiter.Turn.Begin());
+            else if (isLate) waiter.SetResult(null);
+            else flow.Waiting.Enqueue(waiter);
+            if (isLate) flow.Standing.OnExcess(nowNs);
+        }
+    }
+
+    /// <summary>Two of the largest values fit, so that one arrives while the other commits.</summary>
+    private bool HasRoom(Flow flow) => Math.Min(_bytes, flow.Bytes * _flows.Count) <= WindowBytes + OverheadBytes;
+
+    private bool TryShed(Flow flow)
+    {
+        if (HasRoom(flow) || !flow.Standing.IsOverloaded(clock.BootTimeNs)) return false;
+        flow.Standing.OnExcess(clock.BootTimeNs);
+        return true;
+    }
+
+    /// <summary>A flow that waits has a write in progress, so its own completions suffice to wake it.</summary>
+    private void Release(Flow flow)
+    {
+        while (HasRoom(flow) && flow.Waiting.TryDequeue(out var next)) next.SetResult(next.Turn.Begin());
+        if (flow.Waiting.Count == 0) flow.Standing.OnDrained();
+        if (flow.Bytes == 0) _flows.Remove(flow.Key);
+    }
+
+    /// <summary>A write's place in the window. The caller disposes it once, when the write has its answer.</summary>
+    internal sealed class Turn(ListenerAdmission owner, Flow flow, long bytes, bool isRead) : IDisposable
+    {
+        private long _unreadBytes = isRead ? 0 : bytes;
+
+        public long Bytes => bytes;
+
+        public void OnRead()
+        {
+            lock (owner._gate)
+            {
+                flow.UnreadBytes -= _unreadBytes;
+                _unreadBytes = 0;
+            }
+        }
+
+        public void Dispose()
+        {
+            lock (owner._gate)
+            {
+                Count(-1);
+                owner.Release(flow);
+            }
+        }
+
+        internal Turn Begin()
+        {
+            Count(1);
+            return this;
+        }
+
+        private void Count(int sign)
+        {
+            owner._writes += sign;
+            owner._bytes += sign * bytes;
+            flow.Bytes += sign * bytes;
+            flow.UnreadBytes += sign * _unreadBytes;
+        }
+    }
+
+    internal sealed class Flow(WriteFlow key)
+    {
+        public StandingQueue Standing;
+        public long Bytes;
+        public long UnreadBytes;
+
+        public WriteFlow Key => key;
+
+        /// <summary>Whether most of its writes in progress are still being uploaded.</summary>
+        public bool WaitsForLink => 2 * UnreadBytes > Bytes;
+
+        public Queue<Waiter> Waiting { get; } = new();
+    }
+
+    internal sealed class Waiter(Turn turn, long queuedNs, long maxWaitNs)
+        : TaskCompletionSource<Turn?>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public Turn Turn => turn;
+
+        public long QueuedNs => queuedNs;
+
+        public long MaxWaitNs => maxWaitNs;
+    }
+}
