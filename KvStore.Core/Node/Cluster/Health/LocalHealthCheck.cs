@@ -93,7 +93,7 @@ internal sealed class LocalHealthCheck(
                 + $"less than {context.Storage().ReservedSpaceBytes >> 20} MiB are free. Free some space");
         }
 
-        if ((begun & (NodeCondition.SlowDisk | NodeCondition.SlowerDisk)) == NodeCondition.None) return;
+        if (!begun.HasFlag(NodeCondition.SlowDisk) && !begun.HasFlag(NodeCondition.SlowerDisk)) return;
         context.Log.Warn(context.Load.Disk switch
         {
             DiskState.HungFlush =>
