@@ -60,7 +60,8 @@ internal sealed class OverloadTests
         cluster.World.RunFor(13_000 * Ms);
 
         MustBeApplied(light);
-        heavy.SelectMany(replies => replies).Select(reply => reply.Error?.Code).Distinct().ShouldBe([null, KvError.Overloaded], ignoreOrder: true);
+        MustBeApplied([.. heavy.SelectMany(replies => replies).Where(reply => reply.Error?.Code != KvError.Overloaded)]);
+        MustBeRefused(cluster, heavy.SelectMany(replies => replies), OverloadCause.LogBacklog);
     }
 
     [Test]
@@ -100,7 +101,10 @@ internal sealed class OverloadTests
         cluster.World.RunFor((seconds + 5) * 1_000 * Ms);
 
         MustBeApplied(light);
-        var lateWrites = heavy.SelectMany(replies => replies.TakeLast(2 * 80 / flows)).Count(reply => reply.Type == FrameType.WriteReply);
+
+        // The lowest rate limit admits one of these values in eight seconds.
+        var lateSeconds = onFollowers == 1 ? 2 : 9;
+        var lateWrites = heavy.SelectMany(replies => replies.TakeLast(lateSeconds * 80 / flows)).Count(reply => reply.Type == FrameType.WriteReply);
         lateWrites.ShouldBeGreaterThan(onFollowers == 1 ? 30 : 0, "heavy flows do not starve, and one bad disk limits none");
         if (onFollowers == 2) MustBeRefused(cluster, heavy.SelectMany(replies => replies), OverloadCause.LongFlush);
         cluster[1].Health!.Sentence.ShouldContain("table writes hang");

@@ -29,7 +29,7 @@ internal sealed class LogWindow
     /// <summary>Whether another write may enter, however large.</summary>
     public bool HasRoom => Cost < Limit;
 
-    /// <summary>How long the last completed write was in the log.</summary>
+    /// <summary>The longest recent wait in the log. The short waits of small writes must not hide it.</summary>
     public long WaitNs { get; private set; }
 
     public bool FitsReserve(long cost) => cost <= SmallCost && _small < MinCost;
@@ -39,6 +39,7 @@ internal sealed class LogWindow
     public void Update(long targetNs, bool isCongested, long nowNs)
     {
         _completed *= Math.Max(0, 1 - ((double)(nowNs - _updatedNs) / targetNs));
+        WaitNs = Math.Max(0, WaitNs - ((nowNs - _updatedNs) / 2));
         _updatedNs = nowNs;
         _floor = isCongested ? MinCost : InitialCost;
     }
@@ -60,6 +61,6 @@ internal sealed class LogWindow
     {
         Remove(cost);
         _completed += cost;
-        WaitNs = waitNs;
+        WaitNs = Math.Max(WaitNs, waitNs);
     }
 }

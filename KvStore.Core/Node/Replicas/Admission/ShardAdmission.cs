@@ -160,7 +160,9 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
 
         // A light flow waits longer, so a lock release outlasts the puts of its client in front of it.
         if (!IsHeavy(write.Flow)) return isDue && leftNs < 2 * TargetNs();
-        if (isDue || leftNs < 2 * Math.Min(Window.WaitNs, 2 * TargetNs())) return true;
+
+        // Five target waits still leave a burst three fifths of the default deadline.
+        if (isDue || leftNs < Math.Min(2 * Window.WaitNs, 5 * TargetNs())) return true;
         return IsOverloaded && waitNs > 2 * TargetNs(write.Bytes);
     }
 
