@@ -20,10 +20,6 @@ internal sealed class ChaosTests
         "--seconds 40", ChaosFaultKind.KillPrimary, ChaosFaultKind.IsolateFromPeers, ChaosFaultKind.PausePrimary, ChaosFaultKind.PowerCut,
         ChaosFaultKind.Deafen, ChaosFaultKind.DiskFull);
 
-    [Test]
-    public void Clients_do_not_notice_membership_changes() =>
-        Check("--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
-
     /// <summary>The split lasts long enough for detached writes, which nodes accept after three seconds.</summary>
     [Test]
     public void Writes_on_both_sides_of_a_split_leave_a_trace() => Check("--sequence splits --seconds 8", ["isolate-from-peers", "isolate-all-from-peers"]);
@@ -44,7 +40,11 @@ internal sealed class ChaosTests
         var arguments = $"{options} --seed {seed}";
         var (status, output) = Run(["chaos", .. arguments.Split(' ')]);
         TestContext.Out.WriteLine(output);
-        status.ShouldBe(0, $"again: ./build.sh chaos {arguments}\n{output}");
+
+        // CI keeps only the first lines of a failure, and cuts long ones.
+        var violations = output.Split('\n').Where(line => line.StartsWith("VIOLATION", StringComparison.Ordinal))
+            .SelectMany(line => line.Chunk(200)).Select(part => $"{new string(part)}\n");
+        if (status != 0) Assert.Fail($"again: ./build.sh chaos {arguments}\n{string.Concat(violations)}{output}");
         foreach (var fault in faults) output.ShouldContain($"FAULT {fault}");
         output.ShouldMatch(@"(?s)event loops of n1: 4\n.*of n2: 1\n.*of n3: 16\n");
         output.TrimEnd().ShouldEndWith(" passed, 0 failed");
@@ -57,5 +57,18 @@ internal sealed class ChaosTests
         string[] self = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [typeof(ChaosTests).Assembly.Location] : [];
         var result = new ProcessRunner(program, [.. self, .. arguments]).Run();
         return (result.ExitCode, result.Error + result.Out);
+    }
+
+    /// <summary>
+    /// No fault excuses a failed request here. Other tests can starve the nodes and their emulated network until they
+    /// hold elections, so this runs alone.
+    /// </summary>
+    [NonParallelizable]
+    [Slow]
+    internal sealed class WithoutFaults
+    {
+        [Test]
+        public void Clients_do_not_notice_membership_changes() => Check(
+            "--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
     }
 }
