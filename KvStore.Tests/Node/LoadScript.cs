@@ -80,7 +80,7 @@ internal sealed class LoadScript
 
     private LoadSample With(LoadSample sample, string word) => word.Split('=') switch
     {
-        ["overloaded"] => sample with { IsOverloaded = true },
+        ["overloaded"] => sample with { IsCongested = true },
         ["queue", var bytes] => sample with { QueueBytes = Number(bytes) },
         ["age", var time] => sample with { QueueAgeNs = Number(time) },
         ["wait", var time] => sample with { DiskWaitNs = Number(time) },

@@ -111,6 +111,22 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    public void A_long_flush_does_not_limit_a_writer_that_causes_no_queue()
+    {
+        using var cluster = new SimCluster(1, 3, 16, Options with { MemTableBytes = 16 << 20 }).Led(12_000 * Ms);
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => lane == "flush";
+        var value = new string('v', 1 << 20);
+
+        for (var (i, underLimit) = (0, 0); underLimit < 4; i++)
+        {
+            if (cluster[1].Report().WriteRateLimit > 0) underLimit++;
+            var reply = cluster.Put(1, $"k{i}", value, WriteMode.Strong);
+            cluster.World.RunFor(500 * Ms);
+            MustBeApplied([reply]);
+        }
+    }
+
+    [Test]
     public void A_long_sync_of_a_large_value_does_not_count_as_slow()
     {
         using var cluster = WithSyncs(2, 2, 2);
@@ -151,7 +167,7 @@ internal sealed class OverloadTests
         cluster.World.RunFor(3_000 * Ms);
         cluster.Restart(3);
         var context = cluster[1].Replicas.First().Shard.Context;
-        for (var i = 0; i < 50; i++) cluster.World.After(i * 500 * Ms, () => context.Overload.Note(context.NowNs));
+        for (var i = 0; i < 50; i++) cluster.World.After(i * 500 * Ms, () => context.Refusals.Note(context.NowNs));
         cluster.World.RunFor(5_000 * Ms);
         cluster[3].PrimaryCount.ShouldBe(0);
         Send(cluster.WithSyncs(syncMs, syncMs, syncMs), 30, 20, Put(100));

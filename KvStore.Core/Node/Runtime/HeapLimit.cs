@@ -25,7 +25,7 @@ internal static class HeapLimit
     private static long s_collectAtNs;
 
     /// <summary>The recent refusals, for the status.</summary>
-    public static OverloadPeriod Overload { get; } = new();
+    public static RefusalPeriod Refusals { get; } = new();
 
     /// <summary>Until this is called, everything is admitted.</summary>
     public static void Enforce(long bytes, IClock clock) => (s_bytes, s_clock) = (bytes, clock);
@@ -48,7 +48,7 @@ internal static class HeapLimit
         }
 
         if (Fits(bytes, share)) return true;
-        Overload.Note(s_clock.BootTimeNs);
+        Refusals.Note(s_clock.BootTimeNs);
         return false;
     }
 

@@ -97,7 +97,7 @@ internal sealed class NodeContext
         Interlocked.Increment(ref Counters.Refusals[cause.Number]);
 
         // A small host reaches its limits in bytes before any write has waited too long.
-        if (cause.MarksNode || Options.MemoryDivisor > 1) Overload.Note(NowNs);
+        if (cause.MarksNode || Options.MemoryDivisor > 1) Refusals.Note(NowNs);
         message ??= cause.MessageOn(Member.Name);
         Log.Warn($"refused a request as overloaded: {message}");
         return message;
@@ -138,7 +138,7 @@ internal sealed class NodeContext
     /// <summary>The newest time that any log had at the start, in hybrid clock ticks. Any thread.</summary>
     public ulong TicksAtStart { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    public OverloadPeriod Overload { get; } = new();
+    public RefusalPeriod Refusals { get; } = new();
 
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();

@@ -147,5 +147,6 @@ internal sealed class BurstTests
         cluster.World.RunFor(12_100 * Ms);
 
         MustBeApplied(replies);
+        cluster[1].Report().IsOverloaded.ShouldBeFalse();
     }
 }

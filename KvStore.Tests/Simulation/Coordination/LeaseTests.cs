@@ -118,7 +118,7 @@ internal sealed class LeaseTests
         var (value, writes, renewals, throttledMs) = (new string('v', 4_000), new List<SimReply>(), new List<SimReply>(), 0);
         for (var step = 0; step < 2_000; step++)
         {
-            for (var i = 0; i < 4; i++) writes.Add(scene.Cluster.Put(scene.Primary, $"{{a}}{step}.{i}", value, timeoutMs: 300));
+            for (var i = 0; i < 12; i++) writes.Add(scene.Cluster.Put(scene.Primary, $"{{a}}{step}.{i}", value, timeoutMs: 300));
             if (step % 5 == 0) renewals.Add(Send(scene, WriteOperation.Renew(SimWriter.Utf8(held.Held.Name), held.Held.Id)));
             scene.RunFor(10);
             if (scene.Cluster[scene.Primary].Storage.Pressure != WritePressure.None) throttledMs += 10;

@@ -118,7 +118,7 @@ internal sealed class HealthReporter(
             FreeBytes = (ulong)storage.FreeSpaceBytes,
             ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
             Condition = heartbeats.ConditionOf(context.Self),
-            IsOverloaded = context.Overload.IsSustained(context.NowNs) || HeapLimit.Overload.IsSustained(context.NowNs),
+            IsOverloaded = context.Refusals.IsSustained(context.NowNs) || HeapLimit.Refusals.IsSustained(context.NowNs),
             WriteRateLimit = context.Storage().WriteRateLimit,
             SkewMs = heartbeats.SkewMs,
             AtRiskWrites = (ulong)unreplicated.AtRisk,

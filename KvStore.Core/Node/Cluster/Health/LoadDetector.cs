@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Cluster.Health;
 /// stay on a busy one, because the load would follow them, and each election would wait behind it.
 /// <para>
 /// The detector is part of a loop. Admission derives the wait that it allows from <see cref="LoadState.BaseWriteNs"/>.
-/// Its queues mark this node as overloaded in the next samples, and its refusals do so on the peers. That mark has
+/// Its queues mark this node as congested in the next samples, and its refusals do so on the peers. That mark has
 /// two effects. The disk counts as saturated, so it may take longer before it counts as bad. And the base time cannot
 /// rise while there is a queue, so a queue never justifies a longer one.
 /// </para>
@@ -45,7 +45,7 @@ internal sealed class LoadDetector
 
     private readonly SlowerDiskDetector _slowerDisk = new();
     private long _backlogUntilNs;
-    private long _overloadedUntilNs;
+    private long _congestedUntilNs;
     private long _baseWriteNs;
     private long _lastWaitNs;
     private (DiskState State, long UntilNs) _symptom;
@@ -58,15 +58,15 @@ internal sealed class LoadDetector
 
     public LoadState Next(in LoadSample sample)
     {
-        var isAnyOverloaded = sample.IsOverloaded || sample.IsPeerOverloaded;
-        if (isAnyOverloaded) _overloadedUntilNs = sample.NowNs + SaturatedSyncNs;
-        TrackBacklog(sample, isAnyOverloaded);
+        var isAnyCongested = sample.IsCongested || sample.IsPeerOverloaded;
+        if (isAnyCongested) _congestedUntilNs = sample.NowNs + SaturatedSyncNs;
+        TrackBacklog(sample, isAnyCongested);
         var hasBacklog = sample.NowNs < _backlogUntilNs;
-        var isSaturated = hasBacklog || sample.NowNs < _overloadedUntilNs;
+        var isSaturated = hasBacklog || sample.NowNs < _congestedUntilNs;
 
         TrackSyncs(sample, isSaturated ? SaturatedSyncNs : SlowSyncNs);
         TrackFlushes(sample);
-        _slowerDisk.Add(sample, isAnyOverloaded);
+        _slowerDisk.Add(sample, isAnyCongested);
         var syncNs = Math.Max(sample.MinSyncNs, _slowSyncNs);
 
         // The sync times of a saturated disk include the device's queue. If the disk has really become slower, the
@@ -74,7 +74,7 @@ internal sealed class LoadDetector
         var measuredNs = Math.Max(syncNs, FollowerWriteNs(sample));
         if (isSaturated) measuredNs /= 2;
         var hasQueue = sample.QueueBytes > BatchBytes || sample.HasFlushDebt;
-        _baseWriteNs = isAnyOverloaded && hasQueue ? Math.Min(measuredNs, _baseWriteNs) : measuredNs;
+        _baseWriteNs = isAnyCongested && hasQueue ? Math.Min(measuredNs, _baseWriteNs) : measuredNs;
         return new LoadState
         {
             Disk = sample.NowNs < _symptom.UntilNs ? _symptom.State
@@ -103,9 +103,9 @@ internal sealed class LoadDetector
         return limits;
     }
 
-    private void TrackBacklog(in LoadSample sample, bool isAnyOverloaded)
+    private void TrackBacklog(in LoadSample sample, bool isAnyCongested)
     {
-        var isNarrow = isAnyOverloaded && sample.QueueAgeNs > BacklogAgeNs;
+        var isNarrow = isAnyCongested && sample.QueueAgeNs > BacklogAgeNs;
         if (sample.QueueBytes <= 2 * BatchBytes && !isNarrow) return;
 
         // A flush follows a large backlog, and keeps the disk busy for longer.

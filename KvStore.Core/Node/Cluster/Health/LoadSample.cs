@@ -11,7 +11,7 @@ internal readonly record struct LoadSample
     public NodeId Self { get; init; }
 
     /// <summary>Whether this node keeps refusing writes, or has a lasting queue in front of a log.</summary>
-    public bool IsOverloaded { get; init; }
+    public bool IsCongested { get; init; }
 
     /// <summary>The bytes in the WAL that are not durable yet.</summary>
     public long QueueBytes { get; init; }

@@ -54,7 +54,7 @@ internal sealed class LocalHealthCheck(
         {
             NowNs = nowNs,
             Self = context.Self,
-            IsOverloaded = context.Overload.IsSustained(nowNs) || shards.Any(shard => shard.Admission.IsCongested),
+            IsCongested = context.Refusals.IsSustained(nowNs) || shards.Any(shard => shard.Admission.IsCongested),
             QueueBytes = log.PendingBytes,
             QueueAgeNs = log.PendingSyncNs(nowNs),
             DiskWaitNs = log.DiskWaitNs(nowNs),

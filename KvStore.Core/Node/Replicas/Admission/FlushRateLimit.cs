@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Replicas.Admission;
 /// <summary>
 /// A token bucket for the bytes that a shard logs while a node of the quorum approaches a write stall. That would stop
 /// the light flows too. The bucket has no cap, because bytes that were not written are still free in the memtables.
-/// Only the shard uses this.
+/// It applies only to a congested shard, so that a lone writer may use them all. Only the shard uses this.
 /// </summary>
 internal sealed class FlushRateLimit(NodeContext context)
 {

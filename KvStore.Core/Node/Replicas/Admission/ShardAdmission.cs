@@ -35,6 +35,9 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
     private long _throttledUntilNs;
     private long _retryAtMs;
 
+    /// <summary>Whether the last tick has found a waiting write whose partition makes progress.</summary>
+    private bool _waitsForLoad;
+
     /// <summary>When flush or compaction last blocked a write.</summary>
     private long _storageBlockedNs = long.MinValue;
 
@@ -102,7 +105,9 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
     /// <summary>Ends the writes that must not wait any longer.</summary>
     public void Tick()
     {
+        _waitsForLoad = false;
         if (!_queue.IsEmpty) _queue.RemoveAll(TryEnd);
+        if (!_waitsForLoad) _standing.OnDrained();
     }
 
     public void Stop() => _queue.RemoveAll(write =>
@@ -128,7 +133,7 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
         if (replica.Checks.LimitOf(write.Bytes, hasHistory: write.Entry?.NoteBytes > 0) is { } limit) return limit;
         if (write.Flow is null) return null;
         if (NowNs < _throttledUntilNs) return OverloadCause.WriteThrottle;
-        if (!_rateLimit.Admits(replica.Raft, write.Bytes, NowNs)) return OverloadCause.LongFlush;
+        if (IsCongested && !_rateLimit.Admits(replica.Raft, write.Bytes, NowNs)) return OverloadCause.LongFlush;
         if (write.Latch is not null && replica.Latches.IsFull) return OverloadCause.KeyContention;
         var needsCommit = write.Entry is not { Fast: true } || IsOverloaded;
         return needsCommit && replica.InWindow.IsStalled ? OverloadCause.StalledPartition : null;
@@ -168,8 +173,13 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
 
     private bool TryEnd(QueuedWrite write)
     {
-        _standing.OnWait(NowNs - write.QueuedNs, TargetNs(write.Bytes), NowNs);
         var replica = replicas.GetValueOrDefault(write.Partition);
+        if (replica is not { InWindow.IsHung: true })
+        {
+            _waitsForLoad = true;
+            _standing.OnWait(NowNs - write.QueuedNs, TargetNs(write.Bytes), NowNs);
+        }
+
         if (replica?.Raft.Role != RaftRole.Leader) Start(write, replica);
         else if (IsLate(write)) Shed(write, replica);
         else return false;
@@ -197,7 +207,7 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
         _standing.OnExcess(NowNs);
 
         // A flood alternates between limits, and the status must not change with each of them.
-        if (IsOverloaded && IsHeavy(write.Flow)) Context.Overload.Note(NowNs);
+        if (IsOverloaded && IsHeavy(write.Flow)) Context.Refusals.Note(NowNs);
         Refuse(write, WriteEnd.Overloaded(LimitOf(write, replica) ?? OverloadCause.LogBacklog));
     }
 
@@ -221,7 +231,7 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
         // from starving this node's own writes.
         Context.Storage().TryPaceWrite(write.Bytes, out var pauseNs);
         _throttledUntilNs = NowNs + pauseNs - StandingQueue.TargetNs(baseWriteNs: 0);
-        _rateLimit.Charge(replica.Raft, write.Bytes);
+        if (IsCongested) _rateLimit.Charge(replica.Raft, write.Bytes);
         replica.OnWrite(entry);
     }
 }

@@ -19,9 +19,13 @@ internal sealed class WindowEntries(Shard shard, RaftNode raft)
 
     /// <summary>The cost of the entries that have left the window since the last progress.</summary>
     private long _stalledCost;
+    private long _stalledNs;
     private long _uncommittedReported;
 
     public bool IsStalled => _stalledCost > LogWindow.MinCost;
+
+    /// <summary>Whether it has been stalled for longer than load explains, so that its queue is no overload.</summary>
+    public bool IsHung => IsStalled && shard.NowNs - _stalledNs > 5 * shard.Admission.TargetNs();
 
     private LogWindow Window => shard.Admission.Window;
 
@@ -60,6 +64,7 @@ internal sealed class WindowEntries(Shard shard, RaftNode raft)
             if (entry.IsFast && _stalledCost > 0) Window.Complete(entry.Cost, shard.NowNs - entry.LoggedNs);
             else if (silenceNs > 2 * shard.Admission.TargetNs(entry.Cost)) Window.Remove(entry.Cost);
             else return;
+            if (_stalledCost == 0) _stalledNs = shard.NowNs;
             _stalledCost += _entries.Dequeue().Cost;
         }
     }

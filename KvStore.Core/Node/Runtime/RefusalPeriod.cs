@@ -1,7 +1,7 @@
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>Whether refusals have lasted long enough for the status to report them. Any thread.</summary>
-internal sealed class OverloadPeriod
+internal sealed class RefusalPeriod
 {
     /// <summary>An overload ends this long after its last refusal.</summary>
     public const long MaxGapNs = 2_000_000_000;
