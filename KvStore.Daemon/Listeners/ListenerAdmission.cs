@@ -74,18 +74,22 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
     private void Tick(Flow flow, long nowNs)
     {
         var oldest = flow.Waiting.Peek();
-        var targetNs = StandingQueue.TargetNs(host.BaseWriteNs, oldest.Turn.Bytes);
+        if (flow.WaitsForLink)
+        {
+            // A refusal would not shorten the uploads, so this wait does not count. They may have stalled, so one more
+            // write begins. All at once could exhaust the memory.
+            flow.Standing.OnDrained();
+            flow.Waiting.Dequeue().SetResult(oldest.Turn.Begin());
+            foreach (var waiter in flow.Waiting) waiter.QueuedNs = nowNs;
+            return;
+        }
 
-        // A refusal would not shorten the uploads.
-        var waitsForLink = flow.WaitsForLink;
-        if (waitsForLink) flow.Standing.OnDrained();
-        else flow.Standing.OnWait(nowNs - oldest.QueuedNs, targetNs, nowNs);
+        flow.Standing.OnWait(nowNs - oldest.QueuedNs, StandingQueue.TargetNs(host.BaseWriteNs, oldest.Turn.Bytes), nowNs);
         for (var left = flow.Waiting.Count; left > 0; left--)
         {
             var waiter = flow.Waiting.Dequeue();
             var isLate = nowNs - waiter.QueuedNs > waiter.MaxWaitNs || flow.Standing.IsOverloaded(nowNs);
-            if (waitsForLink && (isLate || waiter == oldest)) waiter.SetResult(waiter.Turn.Begin());
-            else if (isLate) waiter.SetResult(null);
+            if (isLate) waiter.SetResult(null);
             else flow.Waiting.Enqueue(waiter);
             if (isLate) flow.Standing.OnExcess(nowNs);
         }
@@ -168,7 +172,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
     {
         public Turn Turn => turn;
 
-        public long QueuedNs => queuedNs;
+        public long QueuedNs { get; set; } = queuedNs;
 
         public long MaxWaitNs => maxWaitNs;
     }

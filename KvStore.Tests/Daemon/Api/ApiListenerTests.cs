@@ -168,6 +168,33 @@ internal sealed class ApiListenerTests
     }
 
     [Test]
+    public async Task The_wait_for_the_window_is_part_of_the_timeout()
+    {
+        const long second = 1_000_000_000;
+        var value = new string('v', 9 << 20);
+        Task[] large = [_api.SendAsync("PUT /v1/keys/a", value), _api.SendAsync("PUT /v1/keys/b", value)];
+        await Eventually.HoldsAsync(() => _host.Requests.Count == 2);
+
+        // Only the tick of a queue asks for the base time. This one is too long for an overload.
+        var isQueued = false;
+        _host.MeasureBaseWrite = () =>
+        {
+            Volatile.Write(ref isQueued, true);
+            return 60 * second;
+        };
+        var waiting = _api.SendAsync("PUT /v1/keys/c?timeout=60s", "v");
+        await Eventually.HoldsAsync(() => Volatile.Read(ref isQueued));
+        _clock.Advance(10 * second);
+        var refusal = ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true);
+        foreach (var write in _host.Requests) write.Context.Reply(refusal);
+        await Eventually.HoldsAsync(() => _host.Requests.Count == 3);
+
+        (_host.Requests.Last().Context.DeadlineNs - _clock.BootTimeNs).ShouldBeInRange(0, 50 * second);
+        _host.Requests.Last().Context.Reply(refusal);
+        await Task.WhenAll([.. large, waiting]);
+    }
+
+    [Test]
     public async Task A_refusal_of_the_node_is_not_counted_again()
     {
         var put = _api.SendAsync("PUT /v1/keys/k", "v");

@@ -56,6 +56,18 @@ internal sealed class ListenerAdmissionTests
         _admission.TryShed(s_heavy).ShouldBeFalse();
     }
 
+    [Test]
+    public async Task Uploads_that_have_waited_long_do_not_begin_together()
+    {
+        var turns = Enter(s_heavy, 10_000, isRead: false);
+        _clock.Advance(3_600 * Second);
+
+        await turns.Where(turn => !turn.IsCompleted).ElementAt(2);
+
+        turns[^1].IsCompleted.ShouldBeFalse();
+        foreach (var turn in turns) (await turn).ShouldNotBeNull().Dispose();
+    }
+
     private List<Task<ListenerAdmission.Turn?>> Enter(WriteFlow flow, int count, bool isRead = true) =>
         [.. Enumerable.Range(0, count).Select(_ => _admission.EnterAsync(flow, Half, TimeSpan.FromHours(1), isRead).AsTask())];
 }

@@ -85,7 +85,9 @@ internal sealed class StubHost : IListenerHost
 
     public void NoteOverload(string reason) => Notes.Enqueue(reason);
 
-    public long BaseWriteNs => 0;
+    public Func<long> MeasureBaseWrite { get; set; } = () => 0;
+
+    public long BaseWriteNs => MeasureBaseWrite();
 
     public string NoteOverload(OverloadCause cause, RequestKind kind, string? message = null)
     {
