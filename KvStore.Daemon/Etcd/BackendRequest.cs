@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Etcd;
 
 /// <summary>A request of the etcd listener. It fails only with an <see cref="EtcdException"/>.</summary>
 /// <param name="exchange">The call whose memory the request and its answer take. Null for the listener's own requests.</param>
-/// <param name="isCall">Whether the caller checks <see cref="IsOverloaded"/>.</param>
+/// <param name="isCall">Whether the caller checks <see cref="WasRefused"/>.</param>
 internal sealed class BackendRequest(EtcdExchange? exchange, bool isCall = false)
     : LocalRequest<byte[]>(exchange?.Reservation, loop: null)
 {
@@ -19,7 +19,7 @@ internal sealed class BackendRequest(EtcdExchange? exchange, bool isCall = false
     /// Whether a node has refused a client's call for overload. The result is no reply then. An exception would
     /// cost more CPU time than the write.
     /// </summary>
-    public bool IsOverloaded { get; private set; }
+    public bool WasRefused { get; private set; }
 
     /// <summary>A small answer fits into the memory that each call has.</summary>
     protected override bool NeedsMemory(in Answer answer) => answer.Body.Length > EtcdConnection.StreamBytes / 4;
@@ -27,9 +27,9 @@ internal sealed class BackendRequest(EtcdExchange? exchange, bool isCall = false
     protected override bool TryRead(in Answer answer, out byte[] result)
     {
         result = answer.Body.ToArray();
-        IsOverloaded = answer.Type == FrameType.Error && isCall
+        WasRefused = answer.Type == FrameType.Error && isCall
             && answer.Error is { Code: KvError.Overloaded, Outcome: not Outcome.Unknown };
-        return answer.Type != FrameType.Error || IsOverloaded;
+        return answer.Type != FrameType.Error || WasRefused;
     }
 
     protected override EtcdException NoMemory() => exchange!.NoMemoryForResponse;

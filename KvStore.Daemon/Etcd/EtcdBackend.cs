@@ -68,6 +68,9 @@ internal sealed class EtcdBackend : IDisposable
     /// </summary>
     public Task Started => _started.Task;
 
+    /// <summary>Whether the primary may run 0.5.0, which expects the listener to repeat a refused write.</summary>
+    private bool MayRefuseBursts => Host.Cluster?.Topology.Level.Number < FeatureLevel.WaitingWrites;
+
     /// <summary>Returns the id by which etcd's clients know a node. The default NodeId gives the cluster's id.</summary>
     public ulong IdOf(NodeId node)
     {
@@ -115,8 +118,10 @@ internal sealed class EtcdBackend : IDisposable
             if (check.MayWrite && exchange.Flow is { } flow)
             {
                 using var turn = await EnterAsync(exchange, flow, bytes, timeout);
-                if (turn is null) Shed(exchange);
-                else exchange.IsShed = !await TryCallAsync(exchange, checkedCall, take);
+                if (turn is null) Shed(exchange, OverloadCause.ConcurrentWrites);
+                else if (await TryCallAsync(exchange, checkedCall, take)) return;
+                else if (MayRefuseBursts) await RepeatAsync(exchange, checkedCall, take);
+                else exchange.IsShed = true;
             }
             else if (!await TryCallAsync(exchange, checkedCall, take))
             {
@@ -133,11 +138,11 @@ internal sealed class EtcdBackend : IDisposable
         }
     }
 
-    /// <summary>Refuses a call that <see cref="Admission"/> has not admitted.</summary>
-    public void Shed(EtcdExchange exchange)
+    /// <summary>Refuses a write before the node has seen it.</summary>
+    public void Shed(EtcdExchange exchange, OverloadCause cause)
     {
         exchange.IsShed = true;
-        Host.NoteOverload(OverloadCause.ConcurrentWrites, RequestKind.Put);
+        Host.NoteOverload(cause, RequestKind.Put);
     }
 
     /// <summary>Repeats a write that undoes a client's own until a primary has answered. It never fails.</summary>
@@ -244,8 +249,8 @@ internal sealed class EtcdBackend : IDisposable
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
                 var reply = await Submit(pending, exchange, call);
-                exchange.WasRefusedByNode = pending.IsOverloaded;
-                if (pending.IsOverloaded) return false;
+                exchange.WasRefusedByNode = pending.WasRefused;
+                if (pending.WasRefused) return false;
                 await take(CallReply.Decode(reply, out var rest), rest);
                 return true;
             }

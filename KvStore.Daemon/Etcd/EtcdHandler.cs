@@ -16,6 +16,9 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
 {
     private const string NoSlot = "an etcd client has no token, or is beyond network.max_connections";
 
+    /// <summary>It is never thrown, so all calls can share it.</summary>
+    private static readonly EtcdException s_refusal = EtcdException.TooManyRequests;
+
     public async Task RespondAsync(HttpExchange http)
     {
         var isGrpc = http.IsHttp2 && http.Header("Content-Type")?.StartsWith(GrpcExchange.ContentType, StringComparison.Ordinal) == true;
@@ -54,11 +57,11 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
                 return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
             if (method.MayBeShed)
                 exchange.Flow = WriteFlow.Of(connection.Host, exchange.Login?.Principal?.Author, method.Name != "KV/DeleteRange");
-            if (exchange.Flow is { } flow && node.Admission.TryShed(flow)) node.Shed(exchange);
+            if (exchange.Flow is { } flow && CauseToShed(connection, flow) is { } cause) node.Shed(exchange, cause);
             else await method.Serve(node, exchange);
             if (!exchange.IsShed) return null;
             node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, GrpcCode.ResourceExhausted);
-            return EtcdException.TooManyRequests;
+            return s_refusal;
         }
         catch (EtcdException failure)
         {
@@ -80,12 +83,18 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
     }
 
+    /// <summary>Returns why a write must be refused before it is read, or null. A deletion may release a lock.</summary>
+    private OverloadCause? CauseToShed(EtcdConnection connection, in WriteFlow flow) =>
+        flow.TakesSpace && connection.Http.Http2 is { Backlog.MustShed: true } ? OverloadCause.ConnectionBacklog
+        : node.Admission.TryShed(flow) ? OverloadCause.ConcurrentWrites
+        : null;
+
     private EtcdException Overloaded(EtcdExchange exchange, EtcdMethod method)
     {
         var kind = method.MayBeShed ? RequestKind.Put : RequestKind.Get;
         if (!exchange.Connection.HasSlot) node.Host.NoteOverload(OverloadCause.Quota, kind, NoSlot);
         else if (!exchange.WasRefusedByNode) node.Host.NoteOverload(OverloadCause.Memory, kind);
-        return EtcdException.TooManyRequests;
+        return s_refusal;
     }
 
     private async Task SendPageAsync(HttpExchange http, bool isMethod)

@@ -66,6 +66,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose nodes keep leadership across a cut link, although their disk is slower.</summary>
     internal const byte SlowerLeaders = 6;
 
+    /// <summary>The level whose primaries let a burst of writes wait, and do not refuse it.</summary>
+    internal const byte WaitingWrites = 6;
+
     /// <summary>The level that brings the list of cancelled joins in the topology.</summary>
     internal const byte CancelledJoins = 6;
 

@@ -31,6 +31,9 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
 
     public override IDuplexPipe Transport { get; set; }
 
+    /// <summary>Null for HTTP/1.1, which uses the link directly.</summary>
+    public Http2Transport? Http2 => Transport as Http2Transport;
+
     public PipeReader Input { get; }
 
     public PipeWriter Output => Writer;
@@ -54,13 +57,16 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
         if (Interlocked.Exchange(ref _isAborted, 1) == 0) ThreadPool.UnsafeQueueUserWorkItem(static link => link.Dispose(), _link, preferLocal: false);
     }
 
-    public override ValueTask DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
+        if (Http2 is not null) await Http2.CompleteAsync();
+
         // The last corked responses are lost only if the client does not read.
         if (Interlocked.Exchange(ref _isAborted, 1) == 0 && Writer.UncorkAsync().AsTask().IsCompleted) _link.EndSending();
         _link.Dispose();
-        _link.Input.Complete();
+        if (Http2 is not null) await Http2.Receiving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _link.Input.CompleteAsync();
         _ended.TrySetResult();
-        return base.DisposeAsync();
+        await base.DisposeAsync();
     }
 }
