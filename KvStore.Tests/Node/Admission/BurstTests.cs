@@ -133,6 +133,21 @@ internal sealed class BurstTests
     }
 
     [Test]
+    public void A_stall_of_all_disks_refuses_no_write_that_can_still_finish(
+        [Values(3_000, 3_500, 4_000)] int stallMs, [Values(200, 4_000, 40_000)] int bytes, [Values(1UL, 2UL)] ulong seed)
+    {
+        using var cluster = new SimCluster(seed, 3, 16, Options).Led(12_000 * Ms).WithSyncs(20, 20, 20);
+        var put = Put(bytes);
+        var replies = Send(cluster, Math.Min(500, 800_000 / bytes), 7, key => put([.. "{a}"u8, .. key]));
+        cluster.World.RunFor(1_000 * Ms);
+
+        cluster.WithSyncs(stallMs, stallMs, stallMs).World.RunFor(200 * Ms);
+        cluster.WithSyncs(100, 100, 100).World.RunFor(11_000 * Ms);
+
+        MustBeApplied(replies);
+    }
+
+    [Test]
     public void A_partition_whose_followers_hang_does_not_stop_the_others_of_its_shard()
     {
         using var cluster = new SimCluster(1, 5, 64, Options).Led(12_000 * Ms);

@@ -166,8 +166,9 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
         // A light flow waits longer, so a lock release outlasts the puts of its client in front of it.
         if (!IsHeavy(write.Flow)) return isDue && leftNs < 2 * TargetNs();
 
-        // Five target waits still leave a burst three fifths of the default deadline.
-        if (isDue || leftNs < Math.Min(2 * Window.WaitNs, 5 * TargetNs())) return true;
+        // One stall of the disks makes this estimate long. So a burst keeps three fifths of its time in any case.
+        var commitNs = Math.Min(2 * Window.WaitNs, 5 * TargetNs());
+        if (isDue || (leftNs < commitNs && (IsOverloaded || 2 * waitNs > 3 * leftNs))) return true;
         return IsOverloaded && waitNs > 2 * TargetNs(write.Bytes);
     }
 
