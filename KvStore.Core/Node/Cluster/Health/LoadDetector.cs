@@ -48,6 +48,7 @@ internal sealed class LoadDetector
     private long _congestedUntilNs;
     private long _baseWriteNs;
     private long _lastWaitNs;
+    private long _tableBytes;
     private (DiskState State, long UntilNs) _symptom;
 
     /// <summary>The wait for the last sync if it was slow, or 0. Slow syncs are too rare for a window.</summary>
@@ -105,7 +106,11 @@ internal sealed class LoadDetector
 
     private void TrackBacklog(in LoadSample sample, bool isAnyCongested)
     {
-        var isNarrow = isAnyCongested && sample.QueueAgeNs > BacklogAgeNs;
+        // A narrow disk is busy before any shard is congested, and its flush outlasts the load.
+        var isFlushing = sample.HasFlushDebt && sample.TableBytes != _tableBytes;
+        _tableBytes = sample.TableBytes;
+        var isBusy = isAnyCongested || isFlushing || sample.QueueBytes > BatchBytes / 2;
+        var isNarrow = isBusy && sample.QueueAgeNs > BacklogAgeNs;
         if (sample.QueueBytes <= 2 * BatchBytes && !isNarrow) return;
 
         // A flush follows a large backlog, and keeps the disk busy for longer.
