@@ -18,6 +18,9 @@ internal sealed class SimNetwork(SimWorld world)
     /// <summary>As in kvd.</summary>
     private const long FarewellNs = 5_000 * NsPerMs;
 
+    /// <summary>How long a narrow link may delay frames after it is healed.</summary>
+    private const long MaxBacklogNs = 5_000 * NsPerMs;
+
     /// <summary>Frame and TCP headers.</summary>
     private const long FrameOverhead = 80;
 
@@ -98,6 +101,16 @@ internal sealed class SimNetwork(SimWorld world)
         var cut = _cut.Keys.Order(Comparer<(NodeId From, NodeId To)>.Default).ToList();
         _cut.Clear();
         foreach (var (from, to) in cut) Connect(from, to);
+
+        // Frames keep the arrival times that a narrow link has given them. After a flood, that would prolong the fault
+        // for minutes, so such a connection is reset.
+        foreach (var (from, to) in _busyUntil.Keys.Where(link => _busyUntil[link] > world.LivedNs + MaxBacklogNs).ToList())
+        {
+            _busyUntil.Remove((from, to));
+            foreach (var lane in Enum.GetValues<PeerLane>()) _lastArrival.Remove((from, to, lane));
+            Break(from, to);
+            Connect(from, to);
+        }
     }
 
     public bool IsCut(NodeId a, NodeId b) => _cut.ContainsKey((a, b));
