@@ -12,7 +12,7 @@ namespace KvStore.Tests.Chaos.Network;
 /// </summary>
 internal sealed class Wire
 {
-    public const string Interface = "wire";
+    public const string Interface = "chaos";
     private const string Subnet = "10.99.0.";
     private const int ClientsHost = 100;
 

@@ -37,7 +37,6 @@ internal sealed class OverloadPart : IPart
             await RunAsync($"flows-disk-{listener}", name => FullMemtablesScene.RunAsync(checks, name, listener, stop));
         }
 
-        // It needs the name of the interface that the emulated network keeps.
         await RunAsync("hung-disks", async _ => _summary.Add(await HungDisks.RunAsync(checks, directory, stop)));
         await RunAsync(
             NarrowLinkScene.Name, async _ => await NarrowLinkScene.RunAsync(checks, await _network.Value, stop));
