@@ -69,6 +69,12 @@ internal sealed class SimulationTests
     [Slow]
     public void Keeps_every_guarantee_under_floods() => CheckFloods(FloodPlan.FirstSeed + 2, seeds: 12);
 
+    [TestCase(289UL, Description = "a narrow link has a backlog of minutes when it is healed")]
+    [TestCase(745UL, Description = "the detached writes of two nodes exceed wal_retention")]
+    [Slow]
+    public void A_flood_that_has_found_a_fault_passes(ulong number) =>
+        TallyOfCleanRuns(FloodPlan.FirstSeed + number, 1, durationMs: 20_000).Floods.Applied.ShouldBePositive();
+
     [Test]
     public void Keeps_every_guarantee_under_two_floods() => CheckFloods(FloodPlan.FirstSeed, seeds: 2);
 

@@ -30,7 +30,7 @@ internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList w
         if (old.Count == 0)
         {
             _old = shard.Log.LastSubmitted;
-            _pace.Pause();
+            _pace.Pause(shard.Context.Counters.DetachedBytes);
             return;
         }
 

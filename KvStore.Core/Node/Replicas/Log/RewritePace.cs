@@ -18,7 +18,10 @@ internal sealed class RewritePace(Shard shard)
 
     private long WrittenBytes => shard.Log.Wal.Statistics.BytesWritten - Volatile.Read(ref shard.Context.LogBytesWrittenAgain);
 
-    public void Pause() => _notBeforeBytes = WrittenBytes + _pauseBytes;
+    /// <param name="pinnedBytes">
+    /// The size of all such records. They may exceed the WAL's budget, and their rewrites must not take the whole disk.
+    /// </param>
+    public void Pause(long pinnedBytes = 0) => _notBeforeBytes = WrittenBytes + Math.Max(_pauseBytes, 2 * pinnedBytes);
 
     /// <summary>Counts bytes that were rewritten.</summary>
     public void Count(int bytes) => Interlocked.Add(ref shard.Context.LogBytesWrittenAgain, bytes);
