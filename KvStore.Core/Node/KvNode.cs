@@ -444,6 +444,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         new DowntimeJumps(_context, _seams.FileSystem, directory, (long)_replicaMap.NewestMs, _snapshotTransfer.Run)
             .Register(_services);
         _controller.Register(_services);
+        Coordinator.ServiceReports.Register(_services);
         _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 
         _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);

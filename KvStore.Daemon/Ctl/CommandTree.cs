@@ -10,6 +10,7 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.History;
 using KvStore.Daemon.Ctl.Services;
 using KvStore.Daemon.Ctl.Services.Exec;
+using KvStore.Daemon.Ctl.Services.Rollouts;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Tokens;
 using KvStore.Daemon.Ctl.Tool;
@@ -41,8 +42,8 @@ internal sealed class CommandTree
             new SyncCommand(), new CopyCommand(), new EditCommand(), History(), new UndoCommand(),
             new RollbackCommand(), Conflicts());
         Add(
-            HelpHeading.Services, new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(),
-            new RunOnceCommand());
+            HelpHeading.Services, new ExecCommand(), new WatchCommand(), new ServicesCommand(), new LockCommand(),
+            new RegisterCommand(), new RunOnceCommand());
         Add(HelpHeading.Cluster, Cluster(), Operations(), Node());
         Add(HelpHeading.Backups, Snapshot());
         Add(HelpHeading.Tokens, Tokens());

@@ -21,6 +21,7 @@ internal static class Schemas
     [
         (AcceptDocument.Schema, AcceptDocument.JsonSchema),
         (ActivityDocument.Schema, ActivityDocument.JsonSchema),
+        (ServicesDocument.Schema, ServicesDocument.JsonSchema),
         (BenchDocument.Schema, BenchDocument.JsonSchema),
         (AuthorityDocument.Schema, AuthorityDocument.JsonSchema),
         (CallerDocument.Schema, CallerDocument.JsonSchema),

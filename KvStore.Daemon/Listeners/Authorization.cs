@@ -2,6 +2,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Listeners;
@@ -61,11 +62,15 @@ internal static class Authorization
         FrameType.History when token.Covers(HistoryRequest.Decode(body).Keys, writes: false) => null,
         FrameType.KeyHistory => DenialOf(token, KeyHistoryRequest.Decode(body).Prefix.Span),
         FrameType.Sizes => DenialOf(token, SizesRequest.Decode(body).Prefix.Span),
+        FrameType.ServiceReport => DenialOf(token, ServiceReport.Decode(body)),
         FrameType.Explain => DenialOf(token, ExplainRequest.Decode(body).Key.Span),
         FrameType.Write => DenialOf(token, WriteRequestView.Decode(body)),
         FrameType.Export or FrameType.Cut or FrameType.Tokens when token.Prefixes.Count == 0 => null,
         _ => Denial.OfRequest,
     };
+
+    private static Denial? DenialOf(AccessToken token, ServiceReport report) =>
+        report.Sources.Select(part => DenialOf(token, part.Source.Prefix)).FirstOrDefault(denial => denial is not null);
 
     private static Denial? DenialOf(AccessToken token, in GetRequestView request)
     {

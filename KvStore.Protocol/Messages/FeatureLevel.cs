@@ -78,6 +78,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings the <see cref="EtcdImportOperations"/>.</summary>
     internal const byte EtcdImports = 6;
 
+    /// <summary>The level whose nodes keep the reports of services.</summary>
+    internal const byte ServiceReports = 6;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

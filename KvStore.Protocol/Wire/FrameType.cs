@@ -137,6 +137,14 @@ public enum FrameType : byte
     /// <summary>Asks for the busiest clients and keys.</summary>
     Activity = 0x8a,
     ActivityReply = 0x8b,
+
+    /// <summary>A service tells which records it runs with.</summary>
+    ServiceReport = 0x8c,
+    ServiceReportReply = 0x8d,
+
+    /// <summary>Asks for the last reports of services. The body is a prefix.</summary>
+    Services = 0x8e,
+    ServicesReply = 0x8f,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]

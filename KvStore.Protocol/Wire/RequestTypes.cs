@@ -43,6 +43,8 @@ internal static class RequestTypes
         new(FrameType.KeyHistory, None, Coordinator, AccessRole.Read, HasLargeReply: true),
         new(FrameType.Sizes, None, Coordinator, AccessRole.Read, HasLargeReply: true),
         new(FrameType.Activity, None, Coordinator, AccessRole.Monitor, HasLargeReply: true),
+        new(FrameType.ServiceReport, None, Coordinator, AccessRole.Read),
+        new(FrameType.Services, None, Coordinator, AccessRole.Monitor, HasLargeReply: true),
         new(FrameType.PurgeHistory, Administration, Coordinator),
         new(FrameType.Write, Write, Coordinator, AccessRole.Write),
         new(FrameType.EtcdRead, None, Coordinator, HasLargeReply: true),

@@ -73,7 +73,7 @@ public sealed partial class LayeringTests
     /// <summary>The folders of the features. In Core, each subfolder belongs to the layer of its name.</summary>
     private static readonly string[] Features =
     [
-        .. "Backup Etcd FastWrites KeyHistories Leases Tracing Watches".Split(' ').Select(name => $"KvStore.Core.Node.{name}."),
+        .. "Backup Etcd FastWrites KeyHistories Leases ServiceReports Tracing Watches".Split(' ').Select(name => $"KvStore.Core.Node.{name}."),
         .. "Backup Cluster Data Diagnose History Services Tokens Tool".Split(' ').Select(name => $"KvStore.Daemon.Ctl.{name}."),
     ];
 

@@ -13,6 +13,7 @@ using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
+using KvStore.Core.Node.ServiceReports.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Tracing.Requests;
 using KvStore.Core.Node.Tracing.Runtime;
@@ -54,6 +55,7 @@ public sealed class Coordinator
         Explanation = new Explanation(node, Reads, heartbeats, health);
         Exports = new Exports(node, starts, replicaMap);
         Tracer = new RequestTracer(this);
+        ServiceReports = new ReportExchange(node);
     }
 
     internal NodeContext ThisNode { get; }
@@ -84,6 +86,8 @@ public sealed class Coordinator
     internal Exports Exports { get; }
 
     internal RequestTracer Tracer { get; }
+
+    internal ReportExchange ServiceReports { get; }
 
     /// <summary>
     /// The cluster's time for idempotency ids, in milliseconds since the Unix epoch: that of the log here which is furthest ahead, or of the clock. If clocks

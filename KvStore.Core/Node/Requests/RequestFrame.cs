@@ -5,6 +5,7 @@ using KvStore.Core.Node.Requests.Backup;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Etcd;
 using KvStore.Core.Node.Requests.Watch;
+using KvStore.Core.Node.ServiceReports.Requests;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -37,6 +38,8 @@ public readonly ref struct RequestFrame
             case FrameType.KeyHistory: Submit<ReadKeyHistory>(coordinator); break;
             case FrameType.Sizes: Submit<CountSizes>(coordinator); break;
             case FrameType.Activity: SubmitOnWorker<ReportActivity>(coordinator); break;
+            case FrameType.ServiceReport: Submit<AddServiceReport>(coordinator); break;
+            case FrameType.Services: SubmitOnWorker<ListServices>(coordinator); break;
             case FrameType.PurgeHistory: Submit<PurgeHistory>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;
             case FrameType.Topology: SubmitOnWorker<DescribeTopology>(coordinator); break;

@@ -85,6 +85,9 @@ public enum PeerFrame : byte
     /// <summary>The starts that a removed member has admitted, and the receiver's, merged with them. On a client connection, signed.</summary>
     CompareStarts = 0x62,
     ComparedStarts = 0x63,
+
+    /// <summary>The reports that services have just sent to the sender: a ServicesReply.</summary>
+    ServiceReports = 0x64,
 }
 
 /// <summary>The network seam of a node. In production these are a few connections per peer, and in a simulation a queue.</summary>

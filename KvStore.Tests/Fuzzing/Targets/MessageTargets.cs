@@ -33,6 +33,8 @@ internal static class MessageTargets
         ["SizesReply"] = ["SizesReply.Decode", "SizeRow.Decode"],
         ["Activity"] = ["ActivityFilter.Decode"],
         ["ActivityReply"] = ["ActivityReply.Decode", "ActivityRow.Decode"],
+        ["ServiceReport"] = ["ServiceReport.Decode", "ServiceReport.Read", "ServiceProcess.Read"],
+        ["ServicesReply"] = ["ServicesReply.Decode", "ReceivedReport.Read"],
         ["Export"] = [$"{nameof(ExportRequest)}.{nameof(ExportRequest.Decode)}"],
         ["ExportReply"] = [$"{nameof(ExportReply)}.{nameof(ExportReply.Decode)}"],
         ["Conflicts"] = [$"{nameof(ConflictId)}.{nameof(ConflictId.Decode)}", "ConflictId.TryParse", "ConflictId.Read"],

@@ -1,5 +1,6 @@
 using System.Buffers;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 using static KvStore.Tests.Protocol.Messages.RandomValues;
 
@@ -42,6 +43,8 @@ internal static class RandomMessages
         new("SizesReply", r => Bytes(RandomUsage.Sizes(r).Encode), b => Bytes(SizesReply.Decode(b.Span).Encode)),
         new("Activity", r => Bytes(new ActivityFilter(true, "shop", [Blob(r, 9)]).Encode), b => Bytes(ActivityFilter.Decode(b.Span).Encode)),
         new("ActivityReply", r => Bytes(RandomUsage.Activity(r).Encode), b => Bytes(ActivityReply.Decode(b.Span).Encode)),
+        new("ServiceReport", r => Bytes(RandomUsage.Report(r).Encode), b => Bytes(ServiceReport.Decode(b.Span).Encode)),
+        new("ServicesReply", r => Bytes(RandomUsage.Services(r).Encode), b => Bytes(ServicesReply.Decode(b.Span).Encode)),
         new("CutReply", r => Bytes(new CutReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U16(r)).Encode), b => Bytes(CutReply.Decode(b.Span).Encode)),
         new("Export", r => Bytes(new ExportRequest(U16(r), U16(r), U64(r), (uint)r.Next()).Encode), b => Bytes(ExportRequest.Decode(b.Span).Encode)),
         new("ExportReply", r => Bytes(new ExportReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U64(r), Blob(r, 300)).Encode),
@@ -88,7 +91,7 @@ internal static class RandomMessages
     public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
         "Write" or "Get" or "Scan" or "Changes" or "Export" or "Cut" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
         or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times"
-        or "Leases" or "KeyHistory" or "Sizes" or "Activity");
+        or "Leases" or "KeyHistory" or "Sizes" or "Activity" or "ServiceReport");
 
     /// <summary>The replies and the handshake, which may be shorter or longer than expected.</summary>
     public static IEnumerable<MessageCase> Replies => All.Except(Requests);

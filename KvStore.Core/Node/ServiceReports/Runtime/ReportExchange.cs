@@ -1,0 +1,83 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Core.Node.ServiceReports.Runtime;
+
+/// <summary>Keeps a node's <see cref="ReportTable"/>, and exchanges its reports with the other nodes. Any thread.</summary>
+internal sealed class ReportExchange(NodeContext node)
+{
+    private const int ReportsPerFrame = 64;
+
+    private readonly Lock _gate = new();
+
+    /// <summary>Null while an older node keeps the services from reporting, because that time must not count.</summary>
+    private ReportTable? _table;
+
+    public long NowMs => node.NowNs / 1_000_000;
+
+    private ReportTable? Table =>
+        _table = node.Topology.Level.Trial >= FeatureLevel.ServiceReports ? _table ?? new ReportTable(NowMs) : null;
+
+    public void Register(NodeServices services)
+    {
+        services.EveryHeartbeat(Relay);
+        services.Every(5 * NodeServices.SecondNs, Expire);
+        services.Handle([PeerFrame.ServiceReports], (_, _, _, body) => Receive(body));
+    }
+
+    /// <summary>Takes the report of a service. Returns why it is refused, or null.</summary>
+    public RequestFault? Add(string token, ServiceReport report)
+    {
+        var received = ReceivedReport.Of(token, report, NowMs);
+        lock (_gate)
+        {
+            if (Table is not { } table)
+                return new RequestFault(KvError.UnsupportedVersion, "reports of services need release 0.6 on all nodes");
+            if (table.TryAdd(received, isFromService: true, received.ArrivedMs)) return null;
+        }
+
+        var owner = token is "" ? "clients without a token" : $"the token {token}";
+        var problem = $"dropped a service's report, because the budget for reports of {owner} is exhausted";
+        node.Log.Warn(problem);
+        return new RequestFault(KvError.TooLarge, $"{problem}: spread the services over several tokens");
+    }
+
+    /// <inheritdoc cref="ReportTable.Read"/>
+    public ServicesReply Read(byte[] prefix)
+    {
+        var self = node.Self.Value;
+        lock (_gate) return Table?.Read(self, prefix, NowMs) ?? new ServicesReply([], [(self, ReportCoverage.Starting)]);
+    }
+
+    private void Expire()
+    {
+        lock (_gate) Table?.Expire(NowMs);
+    }
+
+    /// <summary>A lost frame is not repeated, because the services repeat their reports.</summary>
+    private void Relay()
+    {
+        List<ReceivedReport>? batch;
+        lock (_gate) batch = Table?.TakeBatch();
+        if (batch is not [_, ..]) return;
+        foreach (var reports in batch.Chunk(ReportsPerFrame))
+        {
+            using var rental = SpareBuffers.Rent(out var body);
+            new ServicesReply(reports, []).Shifted(-NowMs).Encode(body);
+            foreach (var peer in node.Topology.Members.Where(member => member.Id != node.Self))
+                node.Transport.TrySend(peer.Id, PeerLane.Log, PeerFrame.ServiceReports, 0, body.Written);
+        }
+    }
+
+    private void Receive(ReadOnlySpan<byte> body)
+    {
+        if (!PeerBody.TryRead(body, ServicesReply.Decode, out var batch)) return;
+        var nowMs = NowMs;
+        lock (_gate)
+        {
+            foreach (var received in batch.Reports) Table?.TryAdd(received.Shifted(nowMs), isFromService: false, nowMs);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Ctl.Services.Rollouts;
+
+/// <summary>Feeds a <see cref="Rollout"/> with the nodes' reports, and with a watch of each judged source.</summary>
+/// <param name="waits">Whether only reports from now on confirm.</param>
+internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool waits, CancellationToken interrupted)
+    : IAsyncDisposable
+{
+    private const int ReadsAtOnce = 16;
+
+    private readonly Lock _gate = new();
+    private readonly Rollout _rollout = new(goal, waits ? BootClock.NowMs : null);
+    private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
+    private readonly List<Task> _watches = [];
+
+    /// <summary>Asks the nodes once. An outage becomes a problem of the verdict.</summary>
+    /// <exception cref="KvException">The cluster refuses the token or a watch.</exception>
+    public async Task<ServicesDocument> AskAsync()
+    {
+        if (_watches.Find(watch => watch.IsFaulted) is { } ended) await ended;
+        var (askedMs, reply) = (BootClock.NowMs, new ServicesReply([], []));
+        var failure = await OutageOfAsync(async () => reply = await client.Admin.ServicesAsync(goal.Prefix, interrupted));
+        IReadOnlyList<ServiceSource> unread;
+        lock (_gate)
+        {
+            _rollout.OnReply(reply, askedMs);
+            unread = _rollout.UnreadSources;
+        }
+
+        foreach (var sources in unread.Chunk(ReadsAtOnce))
+            failure ??= await OutageOfAsync(() => Task.WhenAll(sources.Select(ReadAsync)));
+        lock (_gate) return new ServicesDocument(_rollout.Judge(), new NodeNames(client.KnownTopology!)) { Failure = failure };
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await Task.WhenAll(_watches).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stop.Dispose();
+    }
+
+    private static async Task<string?> OutageOfAsync(Func<Task> request)
+    {
+        try
+        {
+            await request();
+            return null;
+        }
+        catch (KvException failure) when (ServiceStatus.IsOutage(failure))
+        {
+            return failure.Message;
+        }
+    }
+
+    /// <summary>The first update of a watch is a quorum read.</summary>
+    private async Task ReadAsync(ServiceSource source)
+    {
+        var options = new WatchOptions { IsKey = source.IsKey, KeysOnly = true };
+        var updates = client.WatchAsync(source.Prefix, options, _stop.Token).GetAsyncEnumerator(_stop.Token);
+        await updates.MoveNextAsync();
+        lock (_gate)
+        {
+            _rollout.OnRead(source, RecordDigest.Of(updates.Current.Records.Values));
+            _watches.Add(FollowAsync(source, updates));
+        }
+    }
+
+    private async Task FollowAsync(ServiceSource source, IAsyncEnumerator<WatchUpdate> updates)
+    {
+        await using (updates)
+        {
+            while (waits && await updates.MoveNextAsync())
+                lock (_gate) _rollout.OnChanges(source, updates.Current.Events);
+        }
+    }
+}

@@ -1,0 +1,129 @@
+using System.Text;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Reporting;
+
+/// <summary>The services of a prefix, and whether they run its records.</summary>
+internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
+{
+    public const string Schema = "kvd.services/1";
+
+    private const int SilentAfterSeconds = ServiceReport.SilentAfterMs / 1_000;
+
+    private static readonly Fields<ServiceRow> s_service = new Fields<ServiceRow>()
+        .Add("service", Shape.Text, row => row.Report.Process.Title, "the systemd unit, or else the program")
+        .Add("host", Shape.Text, row => row.Report.Process.Host, "the name of its host")
+        .Add("program", Shape.Text, row => row.Report.Process.Program, "the name of its program")
+        .Add("token", Shape.OptionalText, row => row.Token, "the name of its token")
+        .Add("process", Shape.Hex, row => row.Report.Process.Id, "a random id, which changes when the unit restarts")
+        .Add("prefixes", Shape.List(Shape.Bytes.Of<ServiceSource>(source => source.Prefix)),
+            row => row.Report.Sources.Select(part => part.Source), "what it watches, as far as the caller may read it")
+        .Add("state", Shape.Word<ServiceState>(), row => row.State, "its state")
+        .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
+        .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
+        .Add("detail", Shape.OptionalText, DetailOf, "human-readable reason for the state; it never has a value")
+        .Add("uptime_ms", Shape.Integer, row => row.Report.UptimeMs, "how long it had run at its last report")
+        .Add("report_age_ms", Shape.Integer, row => row.AgeMs, "the time since that report");
+
+    private static readonly Fields<(RolloutProblem Code, string Message)> s_problem =
+        new Fields<(RolloutProblem Code, string Message)>()
+        .Add("code", Shape.Word<RolloutProblem>(), problem => problem.Code, "the kind of problem")
+        .Add("message", Shape.Text, problem => problem.Message, "human-readable cause and remedy");
+
+    private static readonly Fields<ServicesDocument> s_fields = new Fields<ServicesDocument>()
+        .Add("prefix", Shape.Bytes, all => all.Verdict.Goal.Prefix, "the judged prefix")
+        .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services run its records")
+        .Add("problems", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
+            "why that is not confirmed")
+        .Add("services", s_service.List, all => all.Rows, "the processes, by service and host")
+        .Add("missing_nodes", Shape.Texts, all => all.NodesWith(ReportCoverage.Missing), "the nodes that have not answered");
+
+    /// <summary>The error behind <see cref="RolloutProblem.RecordsUnread"/>, or of a request without any answer.</summary>
+    public string? Failure { get; init; }
+
+    private IEnumerable<ServiceRow> Rows => Verdict.Services
+        .OrderBy(row => row.Report.Process.Title, StringComparer.Ordinal)
+        .ThenBy(row => row.Report.Process.Host, StringComparer.Ordinal)
+        .ThenByDescending(row => row.AgeMs + row.Report.UptimeMs);
+
+    public static string JsonSchema() => s_fields.JsonSchema(Schema, "The services of a prefix, and whether they run its records.");
+
+    /// <summary>Makes text from a report safe for a terminal.</summary>
+    public static string Escaped(string text) => KeyText.Display(Encoding.UTF8.GetBytes(text));
+
+    public DocumentWriter Json() => s_fields.Json(Schema, this);
+
+    public string Text()
+    {
+        var table = new TextTable("SERVICE", "HOST", "STATE", "DETAIL");
+
+        // A crash loop leaves many equal rows.
+        var lines = Rows.CountBy(row => (row.Report.Process.Title, row.Report.Process.Host, row.State, DetailOf(row)));
+        foreach (var ((title, host, state, detail), count) in lines)
+        {
+            var note = count > 1 ? $"{detail} ({count} processes)".TrimStart() : detail;
+            table.Add(Escaped(title), Escaped(host), $"{state}".ToLowerInvariant(), Escaped(note));
+        }
+
+        var running = Verdict.Services.Count(row => row is { IsConfirmed: true, State: < ServiceState.Stopped });
+        var summary = Verdict.IsConfirmed
+            ? $"Confirmed: {Services(running, "runs", "run")} the current values.\n"
+            : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
+        return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
+    }
+
+    private static string DetailOf(ServiceRow row)
+    {
+        var detail = row switch
+        {
+            { State: ServiceState.Silent } => $"no report for {SpokenDuration.Of(TimeSpan.FromSeconds(row.AgeMs / 1_000))}",
+            _ when row.State != row.Report.State => "it has not applied the last change",
+            { State: ServiceState.Stopped, Problem: not null } => $"it counts for {SilentAfterSeconds} s, because it may be restarting",
+            { State: ServiceState.Current, IsConfirmed: false } => "not confirmed yet",
+            _ => row.Report.Reason,
+        };
+        const string unsaved = "cannot write its fallback file";
+        return !row.Report.IsUnsaved ? detail : detail is "" ? unsaved : $"{detail}; {unsaved}";
+    }
+
+    private static string Services(int count, string singular, string plural) =>
+        count == 1 ? $"1 service {singular}" : $"{HumanText.Count(count)} services {plural}";
+
+    private string MessageOf(RolloutProblem problem) => problem switch
+    {
+        RolloutProblem.OldNodes =>
+            "reports of services need release 0.6 on all nodes. Upgrade them: 'kvctl cluster status' shows their releases",
+        RolloutProblem.NoMajority =>
+            $"no majority of the nodes answers ({Absence()}). 'kvctl cluster status' shows their state",
+        RolloutProblem.NodesStarting =>
+            $"{Spoken.And(NodesWith(ReportCoverage.Starting))} started less than {SilentAfterSeconds} s ago, "
+            + "and may lack reports. Try again, or use a longer --wait",
+        RolloutProblem.Restricted =>
+            "the token may not read all prefixes that are judged. Name a prefix that it may read, or use a wider token",
+        RolloutProblem.ReportsDropped =>
+            $"{Spoken.And(NodesWith(ReportCoverage.Dropping))} dropped reports, because a token has too many services. "
+            + "The nodes' logs name that token",
+        RolloutProblem.RecordsUnread => $"the services' keys could not be read: {Failure ?? "no answer came in time"}",
+        RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed. "
+            + "If a change is the cause, correct it, or revert it with 'kvctl undo'",
+        RolloutProblem.Pending => $"{Services(CountOf(problem), "has", "have")} not confirmed the current values yet. "
+            + "--wait needs a time that covers the restart and the trial",
+        RolloutProblem.Lost => $"{Services(CountOf(problem), "has", "have")} exited or stopped reporting, "
+            + "and not restarted. Check the hosts, or add --ignore-lost if that is intended",
+        RolloutProblem.NoServices =>
+            $"no running service reports{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(Verdict.Goal.Prefix)}'")}. "
+            + "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report, from release 0.6 on",
+        _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, and --min asks for {Verdict.Goal.MinServices}",
+    };
+
+    private string? Absence() => Verdict.Nodes.Count == 0 ? Failure : $"missing: {Spoken.And(NodesWith(ReportCoverage.Missing))}";
+
+    /// <summary>The processes of a crash loop count as one service.</summary>
+    private int CountOf(RolloutProblem problem) => Verdict.Services.Where(row => row.Problem == problem)
+        .DistinctBy(row => (row.Report.Process.Title, row.Report.Process.Host, row.Report.HasEnded ? 0 : row.Report.Process.Id))
+        .Count();
+
+    private IEnumerable<string> NodesWith(ReportCoverage coverage) =>
+        Names.All(Verdict.Nodes.Where(node => node.Coverage == coverage).Select(node => node.Node));
+}

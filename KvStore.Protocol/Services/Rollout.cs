@@ -1,0 +1,130 @@
+using KvStore.Protocol.Client;
+
+namespace KvStore.Protocol.Services;
+
+/// <summary>What the caller wants to have confirmed.</summary>
+/// <param name="Prefix">Only the sources that overlap it are judged.</param>
+/// <param name="MinServices">So many confirmed processes must run together.</param>
+/// <param name="IgnoresLost">Whether a process may vanish without a successor.</param>
+internal sealed record RolloutGoal(byte[] Prefix, int MinServices = 1, bool IgnoresLost = false);
+
+/// <summary>
+/// Decides whether all services of a prefix run its records (docs/decisions/055-service-reports.md). It takes the
+/// nodes' answers and the records' digests, and has no clock and no I/O. Times are those of one monotonic clock.
+/// </summary>
+/// <param name="waitBeganMs">Only later reports confirm. Null if the last reports do.</param>
+internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
+{
+    /// <summary>The last report of each process. It stays when its nodes restart or stop answering.</summary>
+    private readonly Dictionary<(string, ulong), ReceivedReport> _reports = [];
+
+    /// <summary>A confirmation outlasts the trial of a later change. Otherwise a busy prefix would never get one.</summary>
+    private readonly HashSet<(string, ulong)> _confirmed = [];
+
+    private readonly Dictionary<ServiceSource, DigestHistory> _digests = [];
+    private ServicesReply _reply = new([], []);
+    private long _nowMs;
+
+    /// <summary>The judged sources of running services for which the caller has not supplied the records yet.</summary>
+    public IReadOnlyList<ServiceSource> UnreadSources =>
+    [
+        .. _reports.Values.Where(IsRunning).SelectMany(JudgedOf).Select(part => part.Source).Distinct()
+            .Where(source => !_digests.ContainsKey(source)),
+    ];
+
+    /// <param name="askedMs">When the request was sent. So a slow reply makes no report seem newer than it is.</param>
+    public void OnReply(ServicesReply reply, long askedMs)
+    {
+        (_reply, _nowMs) = (reply, askedMs);
+        foreach (var received in reply.Reports)
+        {
+            if (_reports.GetValueOrDefault(received.Key)?.Report.Sequence > received.Report.Sequence) continue;
+            _reports[received.Key] = received.Shifted(askedMs);
+        }
+
+        foreach (var replaced in ReceivedReport.ReplacedAmong(_reports.Values, _nowMs))
+        {
+            _reports.Remove(replaced.Key);
+            _confirmed.Remove(replaced.Key);
+        }
+    }
+
+    /// <summary>Takes the result of a quorum read that began after this rollout did.</summary>
+    public void OnRead(ServiceSource source, RecordDigest digest) => _digests[source] = new DigestHistory(digest);
+
+    /// <summary>Takes the changes that follow that read, as one update of a watch has them.</summary>
+    public void OnChanges(ServiceSource source, IReadOnlyList<WatchEvent> events) => _digests[source].Follow(events);
+
+    /// <summary>Returns the verdict as of the last reply.</summary>
+    public RolloutVerdict Judge()
+    {
+        _confirmed.UnionWith(_reports.Values.Where(Confirms).Select(received => received.Key));
+        var rows = _reports.Values.Select(RowOf).ToList();
+        var together = CountTogether();
+        var problems = ProblemsOfAnswer().Concat(rows.Select(row => row.Problem).OfType<RolloutProblem>()).ToHashSet();
+        if (problems.Count == 0 && together < goal.MinServices)
+            problems.Add(together == 0 ? RolloutProblem.NoServices : RolloutProblem.TooFewServices);
+        var isFinal = problems.Count == 0 || _reply.IsRestricted || problems.Contains(RolloutProblem.OldNodes)
+            || _reports.Values.Any(RejectsLatest);
+        return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal);
+    }
+
+    private IEnumerable<RolloutProblem> ProblemsOfAnswer()
+    {
+        // A report that has reached a majority is known to at least one node of any other majority.
+        var (nodes, half) = (_reply.Nodes.Select(node => node.Coverage).ToList(), _reply.Nodes.Count / 2);
+        if (nodes.Contains(ReportCoverage.Unsupported)) yield return RolloutProblem.OldNodes;
+        else if (nodes.Count(node => node != ReportCoverage.Missing) <= half) yield return RolloutProblem.NoMajority;
+        else if (nodes.Contains(ReportCoverage.Dropping)) yield return RolloutProblem.ReportsDropped;
+        else if (nodes.Count(node => node == ReportCoverage.Complete) <= half) yield return RolloutProblem.NodesStarting;
+        if (_reply.IsRestricted) yield return RolloutProblem.Restricted;
+        if (UnreadSources.Count > 0) yield return RolloutProblem.RecordsUnread;
+    }
+
+    private ServiceRow RowOf(ReceivedReport received) => new(
+        received.Token, received.Report, _nowMs - received.ArrivedMs, StateOf(received),
+        _confirmed.Contains(received.Key), ProblemOf(received));
+
+    private ServiceState StateOf(ReceivedReport received) => received.Report switch
+    {
+        { HasEnded: false } when !received.IsRecent(_nowMs) => ServiceState.Silent,
+        { State: ServiceState.Trial or ServiceState.Current }
+            when AnyDigest(received, (history, digest) => history is not null && history.Latest != digest) =>
+            ServiceState.Behind,
+        var report => report.State,
+    };
+
+    /// <summary>A recent stop counts, too. Otherwise a service could hide between its stop and its next start.</summary>
+    private RolloutProblem? ProblemOf(ReceivedReport received) => (received.IsRecent(_nowMs), received.Report.State) switch
+    {
+        (true, ServiceState.Rejected or ServiceState.Exited) => RolloutProblem.Failed,
+        (true, _) => _confirmed.Contains(received.Key) ? null : RolloutProblem.Pending,
+        (false, ServiceState.Stopped) => null,
+        (false, _) => goal.IgnoresLost ? null : RolloutProblem.Lost,
+    };
+
+    /// <summary>A killed process seems to run until it is silent. It must not count beside its successor.</summary>
+    private int CountTogether()
+    {
+        var running = _reports.Values.Where(received => _confirmed.Contains(received.Key) && IsRunning(received)).ToList();
+        var together = running.Count(one => running.TrueForAll(other => ReferenceEquals(one, other) || one.IsAfterStartOf(other)));
+        return Math.Max(together, Math.Min(running.Count, 1));
+    }
+
+    private bool Confirms(ReceivedReport received) => received.Report.State == ServiceState.Current && IsNew(received)
+        && JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Contains(digest) != true);
+
+    private bool RejectsLatest(ReceivedReport received) => received.Report.State == ServiceState.Rejected
+        && IsNew(received) && !AnyDigest(received, (history, digest) => history?.Latest != digest);
+
+    private bool IsNew(ReceivedReport received) =>
+        waitBeganMs is { } beganMs ? received.ArrivedMs > beganMs + ServiceReport.TransitMs : received.IsRecent(_nowMs);
+
+    private bool IsRunning(ReceivedReport received) => received.IsRecent(_nowMs) && !received.Report.HasEnded;
+
+    private bool AnyDigest(ReceivedReport received, Func<DigestHistory?, RecordDigest, bool> test) =>
+        JudgedOf(received).Any(part => test(_digests.GetValueOrDefault(part.Source), part.Digest));
+
+    private IEnumerable<(ServiceSource Source, RecordDigest Digest)> JudgedOf(ReceivedReport received) =>
+        received.Report.Sources.Where(part => part.Source.Overlaps(goal.Prefix));
+}

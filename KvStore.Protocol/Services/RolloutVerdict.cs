@@ -1,0 +1,50 @@
+namespace KvStore.Protocol.Services;
+
+/// <summary>Why a rollout is not confirmed. The most fundamental one comes first.</summary>
+internal enum RolloutProblem
+{
+    /// <summary>A node's release knows no reports.</summary>
+    OldNodes,
+
+    NoMajority,
+
+    /// <summary>A majority answers, but not all of it has run long enough.</summary>
+    NodesStarting,
+
+    /// <summary>The token may not read all judged prefixes.</summary>
+    Restricted,
+
+    ReportsDropped,
+
+    /// <summary>The records of a judged prefix could not be read.</summary>
+    RecordsUnread,
+
+    /// <summary>A service has rejected its records, or has just exited.</summary>
+    Failed,
+
+    /// <summary>A service is in its trial, is behind, has not reported during the wait, or has just stopped.</summary>
+    Pending,
+
+    /// <summary>A service is silent or has exited, and no process has replaced it.</summary>
+    Lost,
+
+    NoServices,
+
+    TooFewServices,
+}
+
+/// <summary>One process in a verdict.</summary>
+/// <param name="State">The reported state, corrected by the cluster's records and the report's age.</param>
+/// <param name="Problem">How it keeps the rollout from being confirmed, if it does.</param>
+internal sealed record ServiceRow(
+    string Token, ServiceReport Report, long AgeMs, ServiceState State, bool IsConfirmed, RolloutProblem? Problem);
+
+/// <summary>The state of a rollout at one moment.</summary>
+/// <param name="Confirmed">How many confirmed processes run together.</param>
+/// <param name="IsFinal">Whether a longer wait is pointless.</param>
+internal sealed record RolloutVerdict(
+    RolloutGoal Goal, IReadOnlyList<ServiceRow> Services, IReadOnlyList<(ushort Node, ReportCoverage Coverage)> Nodes,
+    IReadOnlyList<RolloutProblem> Problems, int Confirmed, bool IsFinal)
+{
+    public bool IsConfirmed => Problems.Count == 0;
+}
