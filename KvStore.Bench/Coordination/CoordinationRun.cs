@@ -4,13 +4,13 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Coordination;
 
-/// <summary>The parts of `coordination` that run once, on request. Each gets new clusters without TLS.</summary>
+/// <summary>The parts of `coordination` that run once, on request. Each gets new clusters.</summary>
 /// <param name="isQuick">Whether to use a tenth of the sizes, and short times.</param>
 internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string> names, bool isQuick)
 {
     private const int Growth = 10;
 
-    public static IReadOnlyList<string> Parts => ["memory", "unwatched", "keys", "leases"];
+    public static IReadOnlyList<string> Parts => ["memory", "unwatched", "keys", "leases", "services"];
 
     /// <summary>The value of every put.</summary>
     public static ReadOnlyMemory<byte> Value { get; } = new byte[64];
@@ -50,6 +50,7 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
         "unwatched" => OnKvdAsync(watched => UnwatchedAsync(watched, cancellation), cancellation),
         "keys" => GrowAsync("keys", Size(10_000), WatchedKeysScenario.MeasureAsync, cancellation),
         "leases" => GrowAsync("leases", Size(1_000), LeaseScenario.MeasureAsync, cancellation),
+        "services" => ServicesAsync(cancellation),
         _ => throw new ArgumentException($"unknown part '{part}'"),
     };
 
@@ -67,6 +68,18 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
         await using KvdCluster plain = stores.CreateSecondKvd();
         await plain.StartAsync(cancellation);
         return await WatchCostScenario.UnwatchedAsync(watched, plain, isQuick ? 2 : 10, cancellation);
+    }
+
+    private async Task<IReadOnlyList<ReportRow>> ServicesAsync(CancellationToken cancellation)
+    {
+        var rows = new List<ReportRow>();
+        foreach (int nodes in (int[])[3, 9])
+        {
+            await using KvdCluster cluster = stores.CreateSecuredKvd(nodes);
+            await cluster.StartAsync(cancellation);
+            rows.AddRange(await new ServiceReportScenario(cluster, Size(1_000), cancellation).MeasureAsync(isQuick ? 1 : 3));
+        }
+        return rows;
     }
 
     /// <summary>The limit of each cost at ten times the size is ten times the cost at the usual size.</summary>

@@ -54,6 +54,9 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     public KvdCluster CreateSecondKvd() =>
         new(Kvd, dataParent, firstPort + PortsPerStore, partitions) { StartsBalanced = !isQuick };
 
+    public KvdCluster CreateSecuredKvd(int nodes) =>
+        new(Kvd, dataParent, firstPort, partitions, nodes) { IsSecured = true, StartsBalanced = !isQuick };
+
     /// <summary>A cluster of another build of kvd, which can run beside all stores.</summary>
     public KvdCluster CreateBaseline(KvdBinary binary, bool isSecured) =>
         new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName)
