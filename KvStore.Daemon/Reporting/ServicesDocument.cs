@@ -17,7 +17,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("program", Shape.Text, row => row.Report.Process.Program, "the name of its program")
         .Add("token", Shape.OptionalText, row => row.Token, "the name of its token")
         .Add("process", Shape.Hex, row => row.Report.Process.Id, "a random id, which changes when the unit restarts")
-        .Add("prefixes", Shape.List(Shape.Bytes.Of<ServiceSource>(source => source.Prefix)),
+        .Add("watched", Shape.List(Shape.Bytes.Of<ServiceSource>(source => source.Prefix)),
             row => row.Report.Sources.Select(part => part.Source), "what it watches, as far as the caller may read it")
         .Add("state", Shape.Word<ServiceState>(), row => row.State, "its state")
         .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
@@ -34,7 +34,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     private static readonly Fields<ServicesDocument> s_fields = new Fields<ServicesDocument>()
         .Add("prefix", Shape.Bytes, all => all.Verdict.Goal.Prefix, "the judged prefix")
         .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services run its records")
-        .Add("problems", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
+        .Add("blockers", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
             "why that is not confirmed")
         .Add("services", s_service.List, all => all.Rows, "the processes, by service and host")
         .Add("missing_nodes", Shape.Texts, all => all.NodesWith(ReportCoverage.Missing), "the nodes that have not answered");

@@ -18,7 +18,7 @@ public sealed class BashCompletionTests
         """;
 
     [TestCase("", "put get delete add scan batch outcome export import sync copy "
-        + "edit history undo rollback conflicts exec watch lock register run-once cluster op node "
+        + "edit history undo rollback conflicts exec watch services lock register run-once cluster op node "
         + "snapshot token explain top du leases doctor check bench repair gc help version schema completion")]
     [TestCase("cl", "cluster")]
     [TestCase("cluster ",

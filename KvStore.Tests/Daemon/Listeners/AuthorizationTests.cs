@@ -6,6 +6,7 @@ using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
+using KvStore.Tests.Protocol.Services;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -41,6 +42,17 @@ internal sealed partial class AuthorizationTests
         RefusalOf(Times(TimesRequest.OfWrite(1, 7)), AccessRole.Read, "shop/").ShouldBe("", "only the writer knows the index");
         RefusalOf(Times(TimesRequest.OfGet(1, "b"u8)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop, "it tells whether a client has read b");
         RefusalOf((FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("b"u8.ToArray()).Encode)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
+    }
+
+    [Test]
+    public void A_service_reports_only_on_prefixes_that_it_may_read()
+    {
+        RefusalOf(Report("shop/env/"), AccessRole.Read, "shop/").ShouldBe("");
+        RefusalOf(Report("shop/env/", "mail/"), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
+        RefusalOf(Report("shop/"), AccessRole.Monitor).ShouldStartWith(Denied);
+
+        static (FrameType, byte[]) Report(params string[] prefixes) =>
+            (FrameType.ServiceReport, RandomMessages.Bytes(Reports.Of(1, prefixes).Encode));
     }
 
     [TestCase("{shop}/", "shop/a", "{shop}/a")]

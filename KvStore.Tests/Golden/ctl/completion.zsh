@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'services'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -109,6 +109,7 @@ _kvctl() {
             'conflicts:inspect and restore fast writes discarded in conflicts'
             'exec:run a command with keys as environment variables'
             'watch:print changes of keys, or run a command after them'
+            'services:show whether services run the current values'
             'lock:run a command while holding a lock'
             'register:keep records while a command runs'
             'run-once:run a job on one of several hosts'
@@ -537,6 +538,18 @@ _kvctl() {
             '--settle:run CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
             '--max-memory:fail if the watched records need more memory than this (default\: 256MiB)'
             '--key-base64:PREFIX is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'services') asks=keys offers=(
+            '--wait:wait up to this long until each service has confirmed the current values'
+            '--min:require at least this many services (default 1)'
+            '--ignore-lost:ignore services that have exited or not reported for 15 s'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1276,6 +1289,7 @@ _kvctl() {
             'run-once'
             'scan'
             'schema'
+            'services'
             'snapshot'
             'sync'
             'token'
@@ -1340,6 +1354,7 @@ _kvctl() {
             'kvd.ring/1'
             'kvd.scan/1'
             'kvd.secret/1'
+            'kvd.services/1'
             'kvd.sizes/1'
             'kvd.snapshot-chain/1'
             'kvd.snapshot-copy/1'

@@ -20,6 +20,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
+using KvStore.Tests.Protocol.Services;
 using NUnit.Framework;
 using Shouldly;
 
@@ -160,6 +161,7 @@ public sealed class DocumentTests
         ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Throughput()),
         ["snapshot"] = () => new SnapshotDocument("/b/all.snapshot", 12_345_678, Head, End) { IsVerified = true }.Json(),
         ["key-plan"] = () => new PlanDocument(true, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), "- 1\n+ 2\n")]).Json(),
+        ["services"] = () => Reports.Document.Json(),
         ["activity"] = () => ActivityDocument.Json(
             new([new(new(AuthorKind.Token, "shop", "10.0.0.7"), [], false, 940, 12, 3)], [new(Author.Unknown, "a/k"u8.ToArray(), false, 900, 0, 0)], [3]),
             NodeNames.Numbers),
@@ -241,6 +243,7 @@ public sealed class DocumentTests
         ["status-conditions"] = () => string.Join("\n", Enum.GetValues<NodeCondition>().Skip(1).Select(condition =>
             StatusDocument.Text(
                 HealthSamples.Third(view => view with { Condition = condition, StoresNothing = condition == NodeCondition.DiskFull }), color: false))),
+        ["services"] = () => Reports.Document.Text(),
         ["top"] = () =>
             TopDocument.Text(HealthSamples.Busy(10), HealthSamples.Busy(12), color: false) + "\n"
             + TopDocument.Text(HealthSamples.Degraded, HealthSamples.Degraded, color: true),

@@ -1,0 +1,70 @@
+using KvStore.Daemon.Ctl;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Simulation;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Services;
+
+internal sealed class ServicesCommandTests
+{
+    [Test]
+    public async Task It_says_why_it_confirms_nothing_and_notices_a_change()
+    {
+        using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led();
+        await using var gateway = new SimGateway(cluster);
+        await ExpectAsync(ExitCode.Partial, "sim1, sim2 and sim3 started less than 15 s ago");
+        gateway.Advance(16_000);
+        await ExpectAsync(ExitCode.Partial, "no running service reports for 'a/'");
+
+        cluster.Send(2, FrameType.ServiceReport, Reports.Of(1, "a/").Encode);
+        await ExpectAsync(ExitCode.Done, "shop.service  host1  current");
+        await ExpectAsync(ExitCode.Partial, "--min asks for 2", "--min", "2");
+        await gateway.RunAsync("put", "a/k", "v");
+        await ExpectAsync(ExitCode.Partial, "behind");
+
+        cluster.Crash(2);
+        cluster.Crash(3);
+        gateway.Advance(16_000);
+        await ExpectAsync(ExitCode.Partial, "no majority of the nodes answers (missing: sim2 and sim3)");
+
+        async Task ExpectAsync(int status, string text, params string[] options)
+        {
+            var run = await gateway.RunAsync(["services", "a/", .. options]);
+            run.Out.ShouldContain(text, customMessage: run.Error);
+            run.Code.ShouldBe(status);
+        }
+    }
+
+    [Test]
+    public async Task Older_nodes_end_a_wait_and_get_no_frame_that_they_do_not_know()
+    {
+        await using var node = new ScriptedNode();
+        var (sample, unknown) = (Samples.Topology(), 0);
+        var members = sample.Members.Select(member => member with { Address = node.Address });
+        var topology = sample with { Members = [.. members], Level = FeatureLevel.Of(5) };
+        node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
+        foreach (var type in (FrameType[])[FrameType.Services, FrameType.ServiceReport])
+            node.On(type, _ => new ScriptedReply(type + 1, [(byte)Interlocked.Increment(ref unknown)]));
+
+        var run = await CtlRun.AtAsync(node, "services", "--wait", "1h");
+        run.Out.ShouldContain("need release 0.6 on all nodes");
+        run.Code.ShouldBe(ExitCode.Partial);
+        var reporter = new ServiceReporter(stop => KvClient.ConnectAsync(node.Address, stop), "shop", [Reports.Source("a/")]);
+        await reporter.EndAsync(ServiceState.Stopped);
+        unknown.ShouldBe(0);
+    }
+
+    [Test]
+    public Task A_cluster_that_never_answers_does_not_keep_a_service_from_ending()
+    {
+        var reporter = new ServiceReporter(_ => new TaskCompletionSource<KvClient>().Task, "shop", [Reports.Source("a/")]);
+        reporter.Report(ServiceState.Current, [RecordDigest.Unknown]);
+        return Should.NotThrowAsync(reporter.EndAsync(ServiceState.Exited).WaitAsync(Eventually.Deadline));
+    }
+}

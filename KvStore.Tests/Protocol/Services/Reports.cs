@@ -1,0 +1,41 @@
+using System.Text;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Tests.Protocol.Services;
+
+/// <summary>Builds reports for tests.</summary>
+internal static class Reports
+{
+    public static ServicesDocument Document => new(
+        new Rollout(new(Source("a/").Prefix)).Judge(Reply(
+            Of(1, "a/") with { IsUnsaved = true }, Of(2, "a/", "b/") with { State = ServiceState.Trial },
+            Of(3, "a/") with { State = ServiceState.Rejected, Reason = "exited with status 1; changed: \e[2J\nPORT" })),
+        NodeNames.Numbers);
+
+    public static ServiceSource Source(string prefix) => new(Encoding.UTF8.GetBytes(prefix));
+
+    /// <summary>The first report of a process on a host of its own, which runs with no records.</summary>
+    public static ServiceReport Of(int process, params string[] prefixes) => new(
+        new((ulong)process, $"host{process}", "shop.service", "shop", Boot: (ulong)process, StartedMs: 0), Sequence: 1,
+        TimeMs: 60_000, ServiceState.Current, IsUnsaved: false, Reason: "",
+        [.. prefixes.Select(prefix => (Source(prefix), RecordDigest.Of([])))]);
+
+    /// <summary>The answer of three nodes that have just got these reports.</summary>
+    public static ServicesReply Reply(params ServiceReport[] reports) => new(
+        [.. reports.Select(report => ReceivedReport.Of("shop", report, nowMs: 0))],
+        [(1, ReportCoverage.Complete), (2, ReportCoverage.Complete), (3, ReportCoverage.Complete)]);
+
+    public static AccessToken Token(AccessRole role) => new("deploy", role) { Hash = AccessToken.HashOf([1]) };
+
+    public static AccessToken Reader(string prefix) => Token(AccessRole.Read) with { Prefixes = [Source(prefix).Prefix] };
+
+    /// <summary>Judges one reply. The cluster has no records.</summary>
+    public static RolloutVerdict Judge(this Rollout rollout, ServicesReply reply, long nowMs = 0)
+    {
+        rollout.OnReply(reply, nowMs);
+        foreach (var source in rollout.UnreadSources) rollout.OnRead(source, RecordDigest.Of([]));
+        return rollout.Judge();
+    }
+}
