@@ -20,13 +20,17 @@ internal sealed class CopyCommand : CtlCommand
     private readonly Argument<string> _from = Parameters.Name("FROM", "prefix of the keys to copy");
     private readonly Argument<string> _to = Parameters.Name("TO", "prefix that replaces FROM in each key");
     private readonly Option<bool> _overwrite = Parameters.Flag("--overwrite", "replace records under TO that differ");
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist under TO");
+    private readonly Option<string[]> _only =
+        Parameters.Repeated("--only", "NAME", "copy only this key, named without FROM");
     private readonly PlanOptions _plan = new();
 
     public CopyCommand() : base("copy", "copy the keys under a prefix to another", "kvctl copy shop/ '{shop}/' --plan")
     {
         Arguments.Add(_from);
         Arguments.Add(_to);
-        AddOptions(_overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes);
+        AddOptions(_only, _overwrite, _ifAbsent, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes);
+        Exclusive(_overwrite, _ifAbsent);
     }
 
     public override string Details =>
@@ -39,20 +43,23 @@ internal sealed class CopyCommand : CtlCommand
     {
         var from = PrefixOf(parse.GetRequiredValue(_from));
         var to = PrefixOf(parse.GetRequiredValue(_to));
+        List<ReadOnlyMemory<byte>> named = [.. parse.GetValue(_only)!.Distinct().Select(name => KeyOf(from, name))];
         var isPlan = parse.GetValue(_plan.Plan);
         await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks: !isPlan && !parse.GetValue(_plan.Yes));
 
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
         await ClusterSurvey.AwaitMergesAsync(client, context);
-        var wanted = await LoadAsync(client, from, to, context);
+        var source = named.Count > 0 ? ReadAsync(client, named, from, context) : ScanAsync(client, from, context);
+        var wanted = await LoadAsync(source, from, to, context);
         RefuseOverlap(wanted, from, to);
 
         // The plan masks a value by its new key, which may no longer suggest a secret.
         var detail = _plan.DetailOf(parse, context);
         var plan = new KeyPlan(detail == PlanDetail.MaskedValues && SecretKeys.Matches(from) ? PlanDetail.Keys : detail);
         await plan.ReadAsync(client, wanted.Select(put => put.Key), context);
-        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+        var replaces = !parse.GetValue(_ifAbsent);
+        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put, replaces)).OfType<WriteOperation>()];
         if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
         return await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
     }
@@ -64,22 +71,48 @@ internal sealed class CopyCommand : CtlCommand
         return prefix;
     }
 
+    private static byte[] KeyOf(byte[] from, string name) => name is ""
+        ? throw new UsageException("the NAME of --only is empty. Is a variable unset?")
+        : [.. from, .. RawArguments.ToBytes(name)];
+
+    private static IAsyncEnumerable<ScanRecord> ScanAsync(KvClient client, byte[] from, CtlContext context)
+    {
+        var scan = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = from, LimitRecords = Limits.ScanRecords };
+        return context.ScanAsync(client, scan).SelectMany(page => page.Records);
+    }
+
+    /// <summary>Reads the keys of --only. None may be left out, because the user has asked for each.</summary>
+    private static async IAsyncEnumerable<ScanRecord> ReadAsync(
+        KvClient client, List<ReadOnlyMemory<byte>> keys, byte[] from, CtlContext context)
+    {
+        await foreach (var (key, read) in KeyPlan.ReadEachAsync(client, keys, context))
+        {
+            if (read.Error != KvError.None) throw new KvException(read.Error, read.ErrorMessage, Outcome.NotApplied);
+            var shown = EscapedText.Shortened(KeyText.Display(key.Span));
+            if (!read.Found)
+                throw Refusal(
+                    KvError.NotFound, $"the key '{shown}' does not exist, so nothing was copied",
+                    $"each --only takes the exact name of one key, without '{KeyText.Display(from)}'");
+            if (read.Lease != 0)
+                throw Refusal(
+                    KvError.ConditionFailed, $"the key '{shown}' has a lease, so nothing was copied",
+                    "it belongs to a running program: leave it out");
+            yield return new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs);
+        }
+    }
+
     /// <summary>Returns the records of the source, with their new keys.</summary>
     private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(
-        KvClient client, byte[] from, byte[] to, CtlContext context)
+        IAsyncEnumerable<ScanRecord> source, byte[] from, byte[] to, CtlContext context)
     {
         var wanted = new WantedRecords(MaxBytes);
         var leased = 0L;
-        var scan = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = from, LimitRecords = Limits.ScanRecords };
         try
         {
-            await foreach (var page in context.ScanAsync(client, scan))
+            await foreach (var record in source)
             {
-                foreach (var record in page.Records)
-                {
-                    if (record.Lease != 0) leased++;
-                    else wanted.Add(PutOf(record, [.. to, .. record.Key.Span[from.Length..]]));
-                }
+                if (record.Lease != 0) leased++;
+                else wanted.Add(PutOf(record, [.. to, .. record.Key.Span[from.Length..]]));
             }
         }
         catch (FormatException tooLarge)
@@ -121,7 +154,8 @@ internal sealed class CopyCommand : CtlCommand
         return Refusal(
             KvError.ConditionFailed,
             $"the copy would replace '{KeyText.Display(first.Span)}'{more}, so nothing was copied",
-            "--overwrite allows that, and with --plan it lists the changes");
+            "--overwrite allows that, and with --plan it lists the changes. "
+            + "--if-absent keeps those keys, and --only chooses keys");
     }
 
     private static KvException Refusal(KvError code, string message, string advice) =>

@@ -51,6 +51,7 @@ _kvctl() {
         --offset) return ;;
         --exclude) return ;;
         --message) return ;;
+        --only) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -109,7 +110,7 @@ _kvctl() {
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --show-secrets --format --message --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'copy') words='--overwrite --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'copy') words='--only --overwrite --if-absent --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --show-secrets --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history show') asks=keys words='--prefix --since --diff --show-secrets --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

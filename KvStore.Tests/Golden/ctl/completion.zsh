@@ -43,6 +43,7 @@ _kvctl() {
         --offset) return ;;
         --exclude) return ;;
         --message) return ;;
+        --only) return ;;
         --since) return ;;
         --keep) return ;;
         --for) return ;;
@@ -325,7 +326,9 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'copy') offers=(
+            '--only:copy only this key, named without FROM; may be repeated'
             '--overwrite:replace records under TO that differ'
+            '--if-absent:skip keys that already exist under TO'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
             '--show-secrets:on a terminal, also show the values whose keys look like secrets'

@@ -65,8 +65,18 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>Reads the stored records of some keys.</summary>
     public async Task ReadAsync(KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, CtlContext context)
     {
+        await foreach (var (key, read) in ReadEachAsync(client, keys, context)) Add(key, read);
+    }
+
+    /// <summary>Reads any number of keys by quorum. Each result has its own error.</summary>
+    public static async IAsyncEnumerable<(ReadOnlyMemory<byte> Key, ReadResult Read)> ReadEachAsync(
+        KvClient client, IEnumerable<ReadOnlyMemory<byte>> keys, CtlContext context)
+    {
         foreach (var some in keys.Chunk(ReadAtOnce))
-            foreach (var (key, read) in some.Zip(await client.GetManyAsync(some, ReadOptions.Quorum, context.Interrupted))) Add(key, read);
+        {
+            var reads = await client.GetManyAsync(some, ReadOptions.Quorum, context.Interrupted);
+            foreach (var pair in some.Zip(reads)) yield return pair;
+        }
     }
 
     /// <exception cref="KvException">The key could not be read.</exception>

@@ -1,6 +1,7 @@
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 
@@ -10,13 +11,15 @@ namespace KvStore.Tests.Daemon.Ctl.Data;
 [Parallelizable]
 internal sealed class CopyCommandTests
 {
+    private SimCluster _cluster = null!;
     private SimGateway _kvctl = null!;
     private KvClient _client = null!;
 
     [SetUp]
     public async Task Start()
     {
-        _kvctl = new SimGateway();
+        _cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led();
+        _kvctl = new SimGateway(_cluster);
         var options = new KvClientOptions { Endpoints = [_kvctl.Address], Timeout = TimeSpan.FromSeconds(60) };
         _client = await KvClient.ConnectAsync(options);
         await RunAsync(0, "put shop/a 1");
@@ -28,6 +31,7 @@ internal sealed class CopyCommandTests
     {
         await _client.DisposeAsync();
         await _kvctl.DisposeAsync();
+        _cluster.Dispose();
     }
 
     [Test]
@@ -55,8 +59,72 @@ internal sealed class CopyCommandTests
         (await StoredAsync()).ShouldBe("b=old c=other");
         var copy = await RunAsync(0, "copy shop/ {shop}/ --overwrite");
         (await StoredAsync()).ShouldBe("a=1 b=2 c=other");
-        await RunAsync(0, copy.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", ""));
+        await UndoAsync(copy);
         (await StoredAsync()).ShouldBe("b=old c=other");
+    }
+
+    [Test]
+    public async Task Only_the_named_keys_are_planned_copied_and_undone()
+    {
+        await RunAsync(0, "history enable --manual");
+        foreach (var put in (string[])["shop/ab 3", "shop/pw staging", "{shop}/pw real", "{shop}/a old"])
+            await RunAsync(0, $"put {put}");
+        const string Copy = "copy --only a shop/ {shop}/ --only b --only a";
+        (await RunAsync(4, Copy)).Error.ShouldContain("would replace '{shop}/a', so");
+        var plan = await RunAsync(0, $"{Copy} --overwrite --plan --json");
+        plan.Out.ShouldContain(""","added":"1","replaced":"1","deleted":"0","kept":"0",""");
+        (await StoredAsync()).ShouldBe("a=old pw=real");
+
+        var copy = await RunAsync(0, $"{Copy} --overwrite");
+        (await StoredAsync()).ShouldBe("a=1 b=2 pw=real");
+        var expiry = (await _client.GetAsync("shop/b")).ExpiresAtMs.ShouldNotBeNull();
+        (await _client.GetAsync("{shop}/b")).ExpiresAtMs.ShouldBe(expiry);
+        await RunAsync(0, "put {shop}/pw newer");
+        await UndoAsync(copy);
+        (await StoredAsync()).ShouldBe("a=old pw=newer");
+    }
+
+    [TestCase("--only a --only c", 2, "'shop/c' does not exist")]
+    [TestCase("--only a --only c --if-absent --plan", 2, "'shop/c' does not exist")]
+    [TestCase("--only shop/a", 2, "without 'shop/'")]
+    [TestCase("--only a,b", 2, "exact name of one key")]
+    [TestCase("--only *", 2, "exact name of one key")]
+    [TestCase("--only a --only lock", 4, "'shop/lock' has a lease")]
+    [TestCase("--only  --overwrite", 2, "empty")]
+    [TestCase("--only --overwrite", 2, "--only")]
+    [TestCase("--only= --overwrite", 2, "--only")]
+    [TestCase("--only a --only --plan", 2, "--only")]
+    [TestCase("--only a b", 2, "'b'")]
+    [TestCase("--if-absent --overwrite", 2, "--if-absent")]
+    public async Task A_mistaken_choice_of_keys_copies_nothing(string options, int code, string reason)
+    {
+        await using var held = await _client.LockAsync("shop/lock");
+        (await RunAsync(code, $"copy shop/ {{shop}}/ {options}")).Error.ShouldContain(reason);
+        (await StoredAsync()).ShouldBe("");
+    }
+
+    [TestCase("", "a=1 b=old c=3")]
+    [TestCase(" --only b --only c", "b=old c=3")]
+    public async Task If_absent_adds_only_missing_keys_and_its_undo_removes_only_those(string options, string expected)
+    {
+        await RunAsync(0, "history enable --manual");
+        await RunAsync(0, "put shop/c 3");
+        await RunAsync(0, "put {shop}/b old");
+        var copy = await RunAsync(0, $"copy shop/ {{shop}}/ --if-absent{options}");
+        copy.Out.ShouldContain("replaced: 0, deleted: 0, kept: 1");
+        (await StoredAsync()).ShouldBe(expected);
+        await UndoAsync(copy);
+        (await StoredAsync()).ShouldBe("b=old");
+    }
+
+    [Test]
+    public async Task If_absent_keeps_a_key_that_is_created_after_the_comparison()
+    {
+        _kvctl.Meanwhile = () => _cluster.Await(_cluster.Put(1, "{shop}/b", "theirs"));
+        (await RunAsync(4, "copy shop/ {shop}/ --if-absent")).Error.ShouldContain("'{shop}/b' has changed");
+        (await StoredAsync()).ShouldBe("b=theirs");
+        await RunAsync(0, "copy shop/ {shop}/ --if-absent");
+        (await StoredAsync()).ShouldBe("a=1 b=theirs");
     }
 
     [Test]
@@ -66,6 +134,7 @@ internal sealed class CopyCommandTests
         await using var target = await _client.LockAsync("{shop}/a");
         var held = await StoredAsync();
         (await RunAsync(10, "copy shop/ {shop}/ --overwrite")).Error.ShouldContain("for their lease: 1");
+        await RunAsync(0, "copy shop/ {shop}/ --if-absent");
         (await StoredAsync()).ShouldBe($"{held} b=2");
     }
 
@@ -91,6 +160,7 @@ internal sealed class CopyCommandTests
     }
 
     [TestCase("shop/ shop/", "overlap")]
+    [TestCase("shop/ shop/ --only a", "overlap")]
     [TestCase("shop {shop}/", "ends within a name")]
     [TestCase("shop/ {shop}", "ends within a name")]
     [TestCase("shop/* {shop}/", "no wildcards")]
@@ -127,6 +197,9 @@ internal sealed class CopyCommandTests
         run.Code.ShouldBe(code, run.Error);
         return run;
     }
+
+    private Task<CtlRun> UndoAsync(CtlRun copy) =>
+        RunAsync(0, copy.Out.Split("To undo: kvctl ")[1].Trim().Replace("'", ""));
 
     private async Task<string> StoredAsync()
     {
