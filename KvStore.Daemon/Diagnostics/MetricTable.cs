@@ -4,6 +4,7 @@ using KvStore.Core.Storage;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using static KvStore.Daemon.Diagnostics.SampledMetric;
 
 namespace KvStore.Daemon.Diagnostics;
@@ -146,6 +147,13 @@ internal static class MetricTable
         Gauge("kvd_watch_feed_bytes", "Memory of the changes that this node keeps for watchers.", s => s.Counters.FeedBytes),
         Counter("kvd_watch_gaps_total", "Times that a watcher had to list a partition again, after a failover or because it was too slow.",
             s => s.Totals.Sum(c => c.WatchGaps)),
+        Gauge("kvd_services",
+            "Processes of services by the state that they last reported: trial, current, behind, rejected, stopped or "
+            + "exited. A running one is silent after 15 s without a report. Each node counts all of the cluster's.",
+            ["state"], s => Enum.GetValues<ServiceState>()
+                .Select(state => new Series(s.Services.In(state).Count(), $"{state}".ToLowerInvariant()))),
+        Gauge("kvd_services_unsaved", "Services that reported within 15 s that they cannot write their fallback files.",
+            s => s.Services.Unsaved.Count()),
         Gauge("kvd_leases", "Leases, including those of locks, in the partitions that this node leads.", s => s.Counters.Leases),
         Gauge("kvd_system_bytes", "Bytes of the histories, the conflict journal and long-lived idempotency ids in the partitions that this node leads.",
             ["kind"], s =>

@@ -53,6 +53,8 @@ public sealed record NodeSample
 
     internal IReadOnlyList<Expiry> Expiries { get; init; } = [];
 
+    internal ServiceCensus Services { get; init; } = ServiceCensus.None;
+
     internal BackupReport Backup { get; init; } = BackupReport.None;
 
     /// <summary>Samples a running node. <see cref="Totals"/> covers only this node.</summary>
@@ -66,6 +68,7 @@ public sealed record NodeSample
         Peers = [.. node.ReplicationLag().Select(of => new PeerLag(
             node.Topology.NameOf(of.Peer), of.Lag.Entries, of.Lag.Bytes, of.Lag.Seconds, node.IsAlive(of.Peer)))],
         PartitionsByRole = RolesOf(node),
+        Services = new(node.Coordinator.ServiceReports.Read([]).Reports),
         PartitionsHalted = node.HaltedCount,
         AtRiskOldestSeconds = node.OldestAtRiskNs is not 0 and var oldestNs ? Math.Max(0, clock.BootTimeNs - oldestNs) / 1e9 : 0,
     };

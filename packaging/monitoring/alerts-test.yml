@@ -355,3 +355,38 @@ tests:
             exp_annotations:
               summary: The token shop of kvd expires soon, or has expired
               action: "'sudo kvctl doctor' names the date, and says what to do."
+
+  # Two nodes give one alert, which outlasts the restart of one. A change that is undone at once gives none.
+  - interval: 1m
+    input_series:
+      - series: kvd_services{job="kvd", instance="a", state="current"}
+        values: 5x20
+      - series: kvd_services{job="kvd", instance="a", state="rejected"}
+        values: 0 0 0 2 0 2 2 2 2 0
+      - series: kvd_services{job="kvd", instance="b", state="rejected"}
+        values: 0 0 0 2 0 2 2 0 2 0
+      - series: kvd_services_unsaved{job="kvd", instance="a"}
+        values: 0x4 1x10
+      - series: kvd_services_unsaved{job="kvd", instance="b"}
+        values: 0x4 1x10
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: KvdServiceRejected
+      - eval_time: 8m
+        alertname: KvdServiceRejected
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: "Services of kvd that have rejected their values: 2"
+              action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
+      - eval_time: 9m
+        alertname: KvdServiceRejected
+      - eval_time: 5m
+        alertname: KvdServiceUnsaved
+      - eval_time: 8m
+        alertname: KvdServiceUnsaved
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: "Services of kvd that cannot write their fallback files: 1"
+              action: "They would start with old values in an outage, or not at all. 'sudo kvctl services' names them, and their logs say why."

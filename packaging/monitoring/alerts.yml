@@ -178,3 +178,22 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.job }} expires soon, or has expired"
           action: "'sudo kvctl doctor' names the date, and says what to do."
+
+      # Each node knows all services.
+      - alert: KvdServiceRejected
+        expr: max by (job) (kvd_services{state="rejected"}) > 0
+        for: 2m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Services of {{ $labels.job }} that have rejected their values: {{ $value }}"
+          action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
+
+      - alert: KvdServiceUnsaved
+        expr: max by (job) (kvd_services_unsaved) > 0
+        for: 2m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Services of {{ $labels.job }} that cannot write their fallback files: {{ $value }}"
+          action: "They would start with old values in an outage, or not at all. 'sudo kvctl services' names them, and their logs say why."

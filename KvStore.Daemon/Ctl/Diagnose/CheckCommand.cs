@@ -36,6 +36,8 @@ internal sealed class CheckCommand : CtlCommand
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
             var state = MonitoringState.Of(cluster, parse.GetValue(_snapshotAge), context.Streams.Time.GetUtcNow());
+            if (!context.Settings.Json)
+                state = state.With(await ServiceDiagnosis.AskAsync(client, context.Interrupted));
             context.Print(StatusDocument.Json(cluster), state.Line);
             return state.Code;
         }

@@ -24,6 +24,7 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
             findings.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
             var regrouping = await LayoutDiagnosis.AskRegroupingAsync(client, cluster.Topology, context.Interrupted);
             if (regrouping is not null) findings.Add(regrouping);
+            findings.AddRange(await ServiceDiagnosis.AskAsync(client, context.Interrupted));
 
             if (await LacksHistoryAsync(client, cluster.Topology, context.Interrupted))
             {
@@ -55,8 +56,7 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
         if (!host.HasService && findings.Count > 0 && !context.Settings.Json)
             context.Say("This host's memory, files and clock were not checked, because it has no kvd.service.");
 
-        // Another program may copy the backups, so that finding alone fails no script.
-        return findings.TrueForAll(finding => finding == BackupDiagnosis.NoCopy) ? ExitCode.Done : ExitCode.Partial;
+        return findings.TrueForAll(finding => finding.IsRemark) ? ExitCode.Done : ExitCode.Partial;
     }
 
     private static async Task<bool> LacksHistoryAsync(KvClient client, TopologyReply topology, CancellationToken cancellation)

@@ -8,10 +8,12 @@ namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 /// <summary>Finds the mistakes in the setup of backups that no failed run shows.</summary>
 internal static class BackupDiagnosis
 {
+    /// <summary>Another program may copy the backups, so this finding fails no script.</summary>
     public static DoctorFinding NoCopy { get; } = new(
         "No backup leaves its host, as far as kvd can see",
         "Unless another program copies the backups, set REMOTE= in /etc/default/kvd-snapshot: "
-        + "see docs/how-to/back-up-and-restore.md.");
+        + "see docs/how-to/back-up-and-restore.md.",
+        IsRemark: true);
 
     /// <summary>Whether hosts save backups, and none copies them. An unreachable one may do so.</summary>
     public static bool LacksCopy(ClusterHealth cluster) =>

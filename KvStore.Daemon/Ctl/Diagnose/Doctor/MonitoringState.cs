@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -35,6 +36,12 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
     /// <summary>Returns the state for a cluster whose status could not be fetched.</summary>
     public static MonitoringState Of(RequestError failure) =>
         new(failure.Code is KvError.Unauthorized or KvError.NotInitialized ? Unknown : Critical, failure.Message);
+
+    /// <summary>Adds the findings about services. The code stays, because it describes the cluster.</summary>
+    public MonitoringState With(IReadOnlyList<DoctorFinding> services) => services is [] ? this : this with
+    {
+        Sentence = string.Join(". ", [Sentence, .. services.Select(finding => finding.What), "See 'kvctl services'"]),
+    };
 
     /// <summary>label=value[unit];warning;critical;least;most. A limit `N:` alerts below N.</summary>
     private static string PerformanceDataOf(ClusterHealth cluster, TimeSpan? age, TimeSpan? most)

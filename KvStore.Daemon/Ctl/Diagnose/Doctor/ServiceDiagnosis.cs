@@ -1,0 +1,54 @@
+using KvStore.Daemon.Ctl.Shared.Queries;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
+
+/// <summary>Finds the services that have rejected their values, or cannot save them.</summary>
+internal static class ServiceDiagnosis
+{
+    private const int MaxNames = 3;
+
+    /// <summary>The node that gathers the reports waits up to 0.9 s for the others.</summary>
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1.5);
+
+    /// <summary>Returns nothing if the request fails. The cluster's health explains an outage.</summary>
+    public static async Task<IReadOnlyList<DoctorFinding>> AskAsync(KvClient client, CancellationToken interrupted)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
+        limit.CancelAfter(s_timeout);
+        try
+        {
+            return [.. Of(new ServiceCensus((await client.Admin.ServicesAsync([], limit.Token)).Reports))];
+        }
+        catch (KvException) when (!interrupted.IsCancellationRequested)
+        {
+            return [];
+        }
+    }
+
+    public static IEnumerable<DoctorFinding> Of(ServiceCensus services)
+    {
+        if (NamesOf(services.In(ServiceState.Rejected)) is { } rejected)
+            yield return new(
+                $"Services that have rejected their values: {rejected}",
+                "'kvctl services' says why. Correct the change, or revert it with 'kvctl undo'.", IsRemark: true);
+        if (NamesOf(services.Unsaved) is { } unsaved)
+            yield return new(
+                $"Services that cannot write their fallback files: {unsaved}",
+                "They would start with old values in an outage, or not at all. "
+                + "'kvctl services' lists them, and their logs say why.", IsRemark: true);
+    }
+
+    private static string? NamesOf(IEnumerable<ServiceProcess> processes)
+    {
+        var names = processes.DistinctBy(process => (process.Title, process.Host))
+            .Select(process => $"{Shown(process.Title)} on {Shown(process.Host)}")
+            .Order(StringComparer.Ordinal).ToList();
+        var more = names.Count > MaxNames ? $" and {HumanText.Count(names.Count - MaxNames)} more" : "";
+        return names.Count == 0 ? null : string.Join(", ", names.Take(MaxNames)) + more;
+    }
+
+    private static string Shown(string name) => EscapedText.Shortened(ServicesDocument.Escaped(name));
+}

@@ -1,0 +1,87 @@
+using KvStore.Daemon.Ctl.Diagnose.Doctor;
+using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Ctl.Documents;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Diagnose;
+
+/// <summary>What `doctor`, `check` and the metrics say about services.</summary>
+[Parallelizable]
+internal sealed class ServiceDiagnosisTests
+{
+    private static readonly ServiceCensus s_mixed = new(
+    [
+        Report("good", ServiceState.Current),
+        Report("full", ServiceState.Current, isUnsaved: true),
+        Report("bad", ServiceState.Rejected, ageMs: 15_000),
+        Report("gone", ServiceState.Rejected, isUnsaved: true, ageMs: 15_001),
+        Report("ended", ServiceState.Stopped, isUnsaved: true),
+        Report("crashed", ServiceState.Exited, ageMs: 60_000),
+    ]);
+
+    [Test]
+    public void Only_recent_reports_of_running_services_are_named_and_only_as_remarks() =>
+        ServiceDiagnosis.Of(s_mixed).Select(finding => (finding.What, finding.IsRemark)).ShouldBe(
+        [
+            ("Services that have rejected their values: bad on h", true),
+            ("Services that cannot write their fallback files: full on h", true),
+        ]);
+
+    [TestCase("kvd_services", "trial=0 current=2 behind=0 rejected=1 stopped=1 exited=1 silent=1")]
+    [TestCase("kvd_services_unsaved", "=1")]
+    public void The_metrics_count_an_old_report_as_silent(string name, string expected)
+    {
+        var series = MetricTable.Rows.Single(row => row.Name == name).Read(new NodeSample { Services = s_mixed });
+        string.Join(' ', series.Select(one => $"{string.Concat(one.Labels)}={one.Value}")).ShouldBe(expected);
+    }
+
+    [Test]
+    public void Names_are_few_short_and_cannot_break_the_line_of_check()
+    {
+        string[] names = ["e", "d", "c", "c", new('b', 3_000), "a|x=1\n\e[2J"];
+        var findings = ServiceDiagnosis.Of(new([.. names.Select(name => Report(name, ServiceState.Rejected))]));
+        new MonitoringState(MonitoringState.Ok, "fine", "lag=0s").With([.. findings]).Line.ShouldBe(
+            @"KVD OK: fine. Services that have rejected their values: a/x=1\x0a\x1b[2J on h, "
+            + $"{new string('b', 40)}... on h, c on h and 2 more. See 'kvctl services' | lag=0s\n");
+    }
+
+    [Test]
+    public async Task Old_nodes_are_not_asked_and_a_failed_request_changes_nothing(
+        [Values("check", "doctor")] string command, [Values("refusal", "silence", "close", "garbage")] string fault)
+    {
+        var (sample, level) = (Samples.Topology(), new FeatureLevel(FeatureLevel.ServiceReports - 1, "0.5.0"));
+        var refusal = new ErrorReply { Code = KvError.Unauthorized, Message = "no" };
+        await using var node = new ScriptedNode().Refuse(FrameType.KeyHistory, refusal);
+        var topology = sample with { Members = [.. sample.Members.Select(one => one with { Address = node.Address })] };
+        var status = HealthSamples.Healthy.Members[0].Status!;
+        node.On(FrameType.Topology, _ =>
+            ScriptedReply.Of(FrameType.TopologyReply, (topology with { Level = level }).Encode));
+        node.On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, status.Encode));
+        node.On(FrameType.Services, _ => fault switch
+        {
+            "refusal" => ScriptedReply.Of(FrameType.Error, refusal.Encode),
+            "silence" => ScriptedReply.Silence,
+            "close" => ScriptedReply.Close,
+            _ => new ScriptedReply(FrameType.ServicesReply, [9]),
+        });
+        var old = await CtlRun.AtAsync(node, command);
+        node.Received.ShouldNotContain(request => request.Type == FrameType.Services);
+
+        // With this timeout, a command that waits for the silent node exceeds the test's limit.
+        level = new FeatureLevel(FeatureLevel.ServiceReports, "0.5.0");
+        await Eventually.HoldsAsync(async () =>
+        {
+            var run = await CtlRun.OfAsync(command, "--endpoints", node.Address, "--timeout", "10m");
+            (run.Code, run.Out, run.Error).ShouldBe((old.Code, old.Out, old.Error));
+            return node.Received.Any(request => request.Type == FrameType.Services);
+        });
+    }
+
+    private static ReceivedReport Report(string name, ServiceState state, bool isUnsaved = false, long ageMs = 0) =>
+        new("", 0, -ageMs, new(new(1, "h", "", name, 1, 0), 1, 1, state, isUnsaved, "", []));
+}
