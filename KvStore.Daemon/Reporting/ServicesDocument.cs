@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Services;
 
@@ -28,7 +29,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     private static readonly Fields<(RolloutProblem Code, string Message)> s_problem =
         new Fields<(RolloutProblem Code, string Message)>()
-        .Add("code", Shape.Word<RolloutProblem>(), problem => problem.Code, "the kind of problem")
+        .Add("code", Shape.Word<RolloutProblem>(code => JsonNamingPolicy.SnakeCaseLower.ConvertName($"{code}")),
+            problem => problem.Code, "the kind of problem")
         .Add("message", Shape.Text, problem => problem.Message, "human-readable cause and remedy");
 
     private static readonly Fields<ServicesDocument> s_fields = new Fields<ServicesDocument>()
