@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
@@ -5,6 +6,7 @@ using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
@@ -76,6 +78,14 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
         Send(new OtherRequest(FrameType.Sizes, request.Encode), FrameType.SizesReply, SizesReply.Decode);
 
     public Task<ActivityReply> ActivityAsync() => Send(new OtherRequest(FrameType.Activity), FrameType.ActivityReply, ActivityReply.Decode);
+
+    /// <inheritdoc cref="KvAdmin.ServicesAsync"/>
+    public async ValueTask<ServicesReply> ServicesAsync(byte[] prefix)
+    {
+        if (Topology.Level.Trial < FeatureLevel.ServiceReports) return new([], [(0, ReportCoverage.Unsupported)]);
+        var request = new OtherRequest(FrameType.Services, output => output.Write(prefix));
+        return await Send(request, FrameType.ServicesReply, ServicesReply.Decode);
+    }
 
     /// <param name="id">A strong write without one gets one of the node's.</param>
     public Task<WriteResult[]> WriteAsync(WriteOperation[] operations, WriteMode mode = WriteMode.Strong, IdempotencyId id = default, bool perPartition = false)

@@ -15,8 +15,11 @@ internal readonly record struct RecordDigest(UInt128 Value)
     public static RecordDigest Unknown => default;
 
     /// <param name="records">All records of a source, as a scan or a watch gives them.</param>
-    public static RecordDigest Of(IEnumerable<ScanRecord> records) =>
-        new(records.Aggregate(UInt128.One, (sum, record) => sum + HashOf(record)));
+    public static RecordDigest Of(IEnumerable<ScanRecord> records) => new RecordDigest(UInt128.One).With(records);
+
+    /// <summary>Adds records whose keys the set lacks, such as the next page of a scan.</summary>
+    public RecordDigest With(IEnumerable<ScanRecord> records) =>
+        new(records.Aggregate(Value, (sum, record) => sum + HashOf(record)));
 
     public RecordDigest After(WatchEvent change) => new(Value - HashOf(change.Previous) + HashOf(change.Record));
 

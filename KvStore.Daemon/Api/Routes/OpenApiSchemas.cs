@@ -40,6 +40,7 @@ internal sealed class OpenApiSchemas
         [PrefixDocument.Schema] = PrefixDocument.JsonSchema,
         [ReadDocument.Schema] = ReadDocument.JsonSchema,
         [ScanDocument.Schema] = ScanDocument.JsonSchema,
+        [ServicesDocument.Schema] = ServicesDocument.JsonSchema,
         [SizesDocument.Schema] = SizesDocument.JsonSchema,
         [WriteDocument.Schema] = WriteDocument.JsonSchema,
     };

@@ -170,6 +170,9 @@ export const writeSteps = (change, steps) =>
 
 export const activity = async signal => documentsOf(await request('v1/activity', {}, { signal, limitMs: 5000 }))[0];
 
+export const services = async (prefix, signal) =>
+  documentsOf(await request('v1/services', { prefix }, { signal, limitMs: 12_000 }))[0];
+
 /** The count of many millions of keys may take minutes. */
 export const sizes = async (prefix, signal) => documentsOf(await request('v1/sizes', { prefix }, { signal, limitMs: 10 * timeoutMs }))[0];
 

@@ -6,6 +6,7 @@ import { createKey } from './editor.js';
 import { focusEntry, showListing } from './listing.js';
 import { showRecord } from './record.js';
 import { folderOf, linkTo } from './route.js';
+import { showServices } from './services.js';
 import { allows, mayWriteIn, session } from './session.js';
 import { showSizes } from './usage.js';
 import { visible } from './viewer.js';
@@ -45,6 +46,7 @@ export const showKeys = (route, isLive) => {
   if (!route) for (const id of ['sizes', 'folder-changes']) $(id).close();
   showListing(route && prefix, route?.key, isLive);
   showRecord(route?.key ?? null, isLive);
+  showServices(route && prefix, route?.key ?? null, isLive);
 };
 
 const applyPrefix = () => {

@@ -38,7 +38,8 @@ internal sealed class ApiAccessTests
     public async Task No_route_serves_keys_outside_a_token([Values] bool isMonitor)
     {
         using var api = _cluster.Client(secret: isMonitor ? _cluster.Secret("prometheus", "--role", "monitor") : _shop);
-        foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json", "GET /v1/whoami", "GET /v1/activity"]))
+        string[] forAll = ["GET /v1/openapi.json", "GET /v1/whoami", "GET /v1/activity", "GET /v1/services"];
+        foreach (var request in OpenApiCheck.Requests.Except(forAll))
         {
             var needsLease = request.Contains("/v1/l") && request.Split(' ')[0] is "PUT" or "DELETE";
             var body = request switch
@@ -53,6 +54,7 @@ internal sealed class ApiAccessTests
 
         for (var i = 0; i < 5; i++) _cluster.Done("put", "secret/key", "v");
         (await api.SendAsync("GET /v1/activity")).Expect(200).Text.ShouldNotContain(isMonitor ? "\"key\"" : "secret/");
+        (await api.SendAsync("GET /v1/services")).Expect(200)["blockers"].ShouldContain("restricted");
         (await api.SendAsync("GET /metrics")).Expect(200).Text.ShouldContain("kvd_watchers");
         (await api.SendAsync("GET /v1/whoami")).Expect(200)["role"].ShouldBe(isMonitor ? "monitor" : "write");
     }
