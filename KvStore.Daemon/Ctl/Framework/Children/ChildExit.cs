@@ -10,6 +10,9 @@ internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpir
 
     public bool IsSuccess => Code == 0;
 
+    /// <summary>A signal that asks for a stop is no failure.</summary>
+    public bool IsFailure => !IsSuccess && OwnCode == Code;
+
     /// <summary>Whether it ended by itself before its descendants did, so that their work was cut short.</summary>
     public bool LeftProcesses { get; init; }
 

@@ -34,6 +34,12 @@ internal sealed record ChildOptions
 
     /// <summary>Whether descendants in a session of their own may outlive the command and kvctl.</summary>
     public bool SparesDaemons { get; init; }
+
+    /// <summary>Is called on another thread when the command's process exists.</summary>
+    public Action? OnStarted { get; init; }
+
+    /// <summary>Is called on another thread when that process has ended. Its descendants may still run.</summary>
+    public Action? OnEnded { get; init; }
 }
 
 /// <summary>Runs the command after `--` under a <see cref="Guard"/>, and forwards kvctl's signals to it. Only one may run at a time.</summary>
@@ -63,7 +69,7 @@ internal static class ChildProcess
             using (guardsEnd) guard = StartGuard(command, options, guardsEnd, context);
             using var suspension = ProcessStatus.Own.HasTerminal ? new Suspension() : null;
             var ended = Task.Factory.StartNew(
-                () => AwaitReport(channel, guard, options.SparesDaemons, suspension),
+                () => AwaitReport(channel, guard, options, suspension),
                 default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             s_isServing = true;
             await SuperviseAsync(channel, options, ended);
@@ -215,16 +221,23 @@ internal static class ChildProcess
         }
     }
 
-    private static GuardMessage AwaitReport(GuardChannel channel, int guard, bool sparesDaemons, Suspension? suspension)
+    private static GuardMessage AwaitReport(GuardChannel channel, int guard, ChildOptions options, Suspension? suspension)
     {
         GuardMessage report;
-        while ((report = channel.Receive(waits: true)!.Value).Kind == GuardMessageKind.Stopped)
-            suspension?.Follow((int)report.Value);
+        while (true)
+        {
+            report = channel.Receive(waits: true)!.Value;
+            if (report.Kind == GuardMessageKind.Stopped) suspension?.Follow((int)report.Value);
+            else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke();
+            else if (report.Kind == GuardMessageKind.CommandEnded) options.OnEnded?.Invoke();
+            else break;
+        }
+
         while (Wait(guard, out _, 0) < 0 && Marshal.GetLastPInvokeError() == InterruptedCall) continue;
 
         // As the first process of a container, kvctl inherits the daemons, and must reap those that have ended.
-        while (sparesDaemons && Wait(-1, out _, NoHang) > 0) continue;
-        if (sparesDaemons) return report;
+        while (options.SparesDaemons && Wait(-1, out _, NoHang) > 0) continue;
+        if (options.SparesDaemons) return report;
 
         // If the guard was killed, its children are now those of kvctl.
         while (report.Kind == GuardMessageKind.Closed && ProcessStatus.Descendants([]) is [var child, ..] all)

@@ -113,6 +113,7 @@ internal sealed unsafe class Guard
         if (spawn.Start(out _command) is var error and not 0) return new GuardMessage(GuardMessageKind.NotStarted, error);
         KillAtOwnDeath(spawn.HasOwnGroup ? -_command : _command);
         _ = StartSession();
+        _channel.Send(new GuardMessage(GuardMessageKind.CommandStarted));
         while (true)
         {
             ReadSignals();
@@ -171,6 +172,7 @@ internal sealed unsafe class Guard
         if (_isCommandStopped) _channel.Send(new GuardMessage(GuardMessageKind.Stopped, _command));
         if (_isCommandStopped || waitStatus == Continued) return;
         _report = new GuardMessage(GuardMessageKind.Ended, waitStatus);
+        _channel.Send(new GuardMessage(GuardMessageKind.CommandEnded));
         _lingerEndNs = BootTimeNs() + (_isToldToStop ? 0 : LingerNs);
         _graceEndNs = _lingerEndNs + GraceNs;
     }

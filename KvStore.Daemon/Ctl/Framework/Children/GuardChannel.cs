@@ -37,6 +37,12 @@ internal enum GuardMessageKind : long
 
     /// <summary>From the guard, on a terminal: the command, which has this pid, has stopped.</summary>
     Stopped,
+
+    /// <summary>From the guard: the command's process exists.</summary>
+    CommandStarted,
+
+    /// <summary>From the guard: the command's own process has ended. Its descendants may still run.</summary>
+    CommandEnded,
 }
 
 [StructLayout(LayoutKind.Sequential)]
