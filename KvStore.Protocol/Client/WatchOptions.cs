@@ -25,4 +25,7 @@ public sealed record WatchOptions
 
     /// <summary>Whether the watch keeps no copy. Its updates are empty, and say only that records may have changed. An expiry causes none.</summary>
     internal bool IsSignal { get; init; }
+
+    /// <summary>The last update of a watch that has failed. This one continues it, as after an outage.</summary>
+    internal WatchUpdate? After { get; init; }
 }

@@ -87,6 +87,9 @@ public sealed class WatchUpdate
     /// <summary>Why the watch is stale. Null if it is not.</summary>
     public string? StaleReason { get; init; }
 
+    /// <summary>The cluster that the records come from. The watch of a client sets it before it yields.</summary>
+    internal UInt128 ClusterId { get; set; }
+
     /// <summary>Returns a first update with these records, for a fake of <see cref="IKvClient"/>.</summary>
     public static WatchUpdate Of(params IEnumerable<ScanRecord> records)
     {
@@ -97,4 +100,7 @@ public sealed class WatchUpdate
 
     /// <summary>Returns one of the <see cref="Records"/>, or null if the key has none.</summary>
     public ScanRecord? Find(KvBytes key) => Records.TryGetValue(key.Encode(nameof(key)), out var record) ? record : null;
+
+    internal WatchUpdate AsStale(string reason) =>
+        new() { Events = [], Records = Records, StaleReason = reason, ClusterId = ClusterId };
 }

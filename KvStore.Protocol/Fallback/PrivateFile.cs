@@ -12,16 +12,52 @@ internal sealed partial class PrivateFile(string path)
 {
     private const string TemporaryMark = ".kvd-new-";
     private const int ReadOnlyCloseOnExec = 0x80000;
+    private const int TemporaryIdLength = 32;
 
-    /// <summary>AT_FDCWD, STATX_UID, and the place of stx_uid among the 32-bit words of struct statx.</summary>
+    /// <summary>LOCK_EX with LOCK_NB, and EWOULDBLOCK.</summary>
+    private const int ExclusiveAtOnce = 6;
+    private const int WouldBlock = 11;
+    private const int LockAttempts = 100;
+    private const int LockPauseMs = 10;
+
+    /// <summary>AT_FDCWD, STATX_TYPE with STATX_UID, and the offsets of stx_uid and stx_mode in struct statx.</summary>
     private const int CurrentDirectory = -100;
-    private const uint OwnerField = 8;
-    private const int OwnerAt = 5;
-    private const int StatusWords = 64;
+    private const uint TypeAndOwner = 9;
+    private const int OwnerAt = 20;
+    private const int ModeAt = 28;
+    private const int StatusBytes = 256;
+
+    /// <summary>S_IFMT and S_IFREG.</summary>
+    private const int TypeMask = 0xF000;
+    private const int RegularType = 0x8000;
 
     private string Folder => Path.GetDirectoryName(path) ?? path;
 
-    /// <returns>Its first bytes: none unless it is a regular file, and null if the path is free.</returns>
+    /// <summary>Returns a failure's message without the temporary name, which differs at each attempt.</summary>
+    public static string CauseOf(Exception failure)
+    {
+        var parts = failure.Message.TrimEnd('.').Split(TemporaryMark);
+        return parts[0] + string.Concat(parts.Skip(1).SelectMany(part => part.Skip(TemporaryIdLength)));
+    }
+
+    public override string ToString() => path;
+
+    /// <summary>Waits for at most a second, because a frozen process must not keep a service from starting.</summary>
+    /// <returns>What releases the lock.</returns>
+    public IDisposable? LockFolder()
+    {
+        var descriptor = OperatingSystem.IsLinux() ? Open($"{Folder}/.", ReadOnlyCloseOnExec) : -1;
+        if (descriptor < 0) return null;
+        for (var attempt = 0; attempt < LockAttempts; attempt++)
+        {
+            if (Flock(descriptor, ExclusiveAtOnce) == 0 || Marshal.GetLastPInvokeError() != WouldBlock) break;
+            Thread.Sleep(LockPauseMs);
+        }
+
+        return new SafeFileHandle(descriptor, ownsHandle: true);
+    }
+
+    /// <returns>Its first bytes: none unless it is a regular file, and null if that is missing or empty.</returns>
     public byte[]? Head(int maxBytes)
     {
         var status = new FileInfo(path);
@@ -29,7 +65,7 @@ internal sealed partial class PrivateFile(string path)
         if (!status.Exists) return null;
 
         // Pipes and devices have no length, and opening one could block.
-        if (status.Length == 0) return [];
+        if (status.Length == 0) return Status() is { IsRegular: true } ? null : [];
         using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
         var bytes = new byte[file.CanSeek ? Math.Min(file.Length, maxBytes) : 0];
         file.ReadExactly(bytes);
@@ -71,33 +107,38 @@ internal sealed partial class PrivateFile(string path)
     }
 
     /// <summary>Also deletes what a crash in <see cref="Replace"/> has left.</summary>
-    /// <returns>Whether the file existed.</returns>
-    public bool Delete()
+    public void Delete()
     {
-        if (!Directory.Exists(Folder)) return false;
+        if (!Directory.Exists(Folder)) return;
         var existed = File.Exists(path);
         File.Delete(path);
         DeleteTemporaries(before: DateTime.MaxValue);
         if (existed) SyncFolder();
-        return existed;
     }
 
     [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string name, int flags);
 
     [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Statx(int directory, string name, int flags, uint wanted, Span<uint> status);
+    private static partial int Statx(int directory, string name, int flags, uint wanted, Span<byte> status);
+
+    [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
+    private static partial int Flock(int descriptor, int operation);
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     private static partial uint EffectiveUser();
 
-    private uint? OtherOwner()
+    private uint? OtherOwner() => Status() is { Owner: not 0 and var owner } && owner != EffectiveUser() ? owner : null;
+
+    private (uint Owner, bool IsRegular)? Status()
     {
-        Span<uint> status = stackalloc uint[StatusWords];
+        if (OperatingSystem.IsWindows()) return null;
+        Span<byte> status = stackalloc byte[StatusBytes];
         try
         {
-            if (Statx(CurrentDirectory, path, flags: 0, OwnerField, status) != 0) return null;
-            return status[OwnerAt] is not 0 and var owner && owner != EffectiveUser() ? owner : null;
+            if (Statx(CurrentDirectory, path, flags: 0, TypeAndOwner, status) != 0) return null;
+            var type = BitConverter.ToUInt16(status[ModeAt..]) & TypeMask;
+            return (BitConverter.ToUInt32(status[OwnerAt..]), type == RegularType);
         }
         catch (EntryPointNotFoundException)
         {

@@ -23,6 +23,12 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     private Task? _following;
     private string? _problem;
 
+    /// <summary>Whether <see cref="RepeatSaveAsync"/> runs.</summary>
+    private bool _repeatsSaves;
+
+    /// <summary>With a fallback file, the next watch continues from here, and so waits for a restore.</summary>
+    private WatchUpdate? _lastUpdate;
+
     /// <summary>The copy that the settings come from. Null if they come from the cluster.</summary>
     private FallbackCopy? _copyInUse;
 
@@ -62,9 +68,9 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             {
                 await WatchAsync().ConfigureAwait(false);
             }
-            catch (Exception failure)
+            catch (Exception ended)
             {
-                _fallback?.DeleteIfRefused(failure);
+                var failure = await ReviewAsync(ended).ConfigureAwait(false);
 
                 // A watch survives outages. It ends if it cannot begin, or if its token is refused.
                 // The last failure may come from a dead node, although another one has answered.
@@ -80,6 +86,39 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         }
     }
 
+    /// <summary>Deletes the fallback file after a sure refusal.</summary>
+    /// <returns>The failure, or the outage that it turns out to be.</returns>
+    private async Task<Exception> ReviewAsync(Exception failure)
+    {
+        if (_fallback is null) return failure;
+        var outage = await _fallback.OutageBehindAsync(failure, _stopping.Token).ConfigureAwait(false);
+        _fallback.DeleteIfRefused();
+        return outage ?? failure;
+    }
+
+    private void Save(WatchUpdate update)
+    {
+        if (_fallback is null) return;
+        _lastUpdate = update;
+        if (update.IsStale) return;
+        _fallback.OnAccepted(update.ClusterId);
+        if (_refusal is null) _fallback.Save([[.. update.Records.Values]]);
+        else if (_copyInUse is not null) _fallback.MarkProven();
+        if (_fallback.Problem is null || _repeatsSaves) return;
+        _repeatsSaves = true;
+        _ = RepeatSaveAsync(_fallback);
+    }
+
+    /// <summary>Runs from the first failed save until the provider is disposed.</summary>
+    private async Task RepeatSaveAsync(FallbackFile file)
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            file.RetryIfDue();
+            await Task.Delay(s_retryPause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     /// <summary>A watch needs a majority. A service should still start without one, as it would keep running.</summary>
     private async Task<bool> TryLoadFromAnyReplicaAsync()
     {
@@ -90,7 +129,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
-            _fallback?.DeleteIfRefused(failure);
+            await ReviewAsync(failure).ConfigureAwait(false);
             return false;
         }
     }
@@ -111,11 +150,11 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
 
     private async Task WatchAsync()
     {
-        var isFirst = true;
-        await foreach (var update in _client.WatchAsync(source.Prefix, cancellation: _stopping.Token).ConfigureAwait(false))
+        var isFirst = _lastUpdate is null;
+        var watch = new WatchOptions { After = _lastUpdate };
+        await foreach (var update in _client.WatchAsync(source.Prefix, watch, _stopping.Token).ConfigureAwait(false))
         {
             if (isFirst || update.Events.Count > 0) _refusal = Apply(update.Records.Values);
-            if (_refusal is null && !update.IsStale) _fallback?.Save([[.. update.Records.Values]]);
             var hadCopy = _fallback?.Copy is not null;
             var usesCopy = _refusal is FormatException && TryStartWithCopy();
 
@@ -124,6 +163,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             if (!_firstAttempt.Task.IsCompleted && update.Records.Count == 0 && !usesCopy && !source.IsOptional)
                 source.OnProblem($"no key of kvd begins with '{source.Prefix}', so it provides no settings yet");
             isFirst = false;
+            Save(update);
             Report(usesCopy ? null : _refusal, _refusal?.Message ?? update.StaleReason);
         }
     }

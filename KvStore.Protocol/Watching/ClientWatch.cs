@@ -23,7 +23,11 @@ internal sealed class ClientWatch
     private UInt128 _cluster;
     private bool _hasFailed;
 
-    private ClientWatch(KvClient client, byte[] prefix, WatchOptions options) => (_client, _prefix, _options) = (client, prefix, options);
+    private ClientWatch(KvClient client, byte[] prefix, WatchOptions options)
+    {
+        (_client, _prefix, _options) = (client, prefix, options);
+        if (options.After is { } last) (_last, _cluster, _hasFailed) = (last, last.ClusterId, true);
+    }
 
     public static async IAsyncEnumerable<WatchUpdate> RunAsync(
         KvClient client, byte[] prefix, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellation)
@@ -32,7 +36,11 @@ internal sealed class ClientWatch
         try
         {
             while (true)
-                if (await watch.NextAsync(cancellation).ConfigureAwait(false) is { } update) yield return watch._last = update;
+            {
+                if (await watch.NextAsync(cancellation).ConfigureAwait(false) is not { } update) continue;
+                update.ClusterId = watch._cluster;
+                yield return watch._last = update;
+            }
         }
         finally
         {
@@ -71,9 +79,7 @@ internal sealed class ClientWatch
         {
             _hasFailed = true;
             await EndAsync().ConfigureAwait(false);
-            return _last is null || _last.StaleReason == failure.Message
-                ? null
-                : new WatchUpdate { Events = [], Records = _last.Records, StaleReason = failure.Message };
+            return _last is null || _last.StaleReason == failure.Message ? null : _last.AsStale(failure.Message);
         }
     }
 

@@ -25,16 +25,23 @@ internal static class ClientTargets
         },
         new DecoderTarget
         {
+            Name = "client-fallback-state",
+            Covers = ["FallbackState.Decode"],
+            Valid = random => new FallbackState(new((UInt128)random.NextInt64(), true), default, new(1, 2, 3)).Encode(),
+            Read = bytes => FallbackState.Decode(bytes.Span) is { } state ? Decoded.Of(state.Encode()) : Decoded.Refused,
+            Checksums = EndWithChecksum,
+            RoundTrips = true,
+            BytesPerByte = 100,
+        },
+        new DecoderTarget
+        {
             Name = "client-fallback",
             Covers = ["FallbackCopy.Decode"],
             Valid = random => new FallbackCopy(
                 (UInt128)random.NextInt64(), DateTimeOffset.FromUnixTimeSeconds(random.Next()),
                 [[new("a/key"u8.ToArray(), new byte[random.Next(40)], default, null)], []]).Encode()!,
             Read = bytes => FallbackCopy.Decode(bytes.Span) is { } copy ? Decoded.Of(copy.Encode()!) : Decoded.Refused,
-            Checksums = bytes =>
-            {
-                if (bytes.Length >= 4) BinaryPrimitives.WriteUInt32LittleEndian(bytes[^4..], Crc32C.Of(bytes[..^4]));
-            },
+            Checksums = EndWithChecksum,
             RoundTrips = true,
             BytesPerByte = 100,
         },
@@ -56,4 +63,9 @@ internal static class ClientTargets
             RoundTrips = true,
         },
     ];
+
+    private static void EndWithChecksum(Span<byte> bytes)
+    {
+        if (bytes.Length >= 4) BinaryPrimitives.WriteUInt32LittleEndian(bytes[^4..], Crc32C.Of(bytes[..^4]));
+    }
 }

@@ -37,15 +37,13 @@ internal sealed class FallbackTests
     public void UseSharedCluster() => Use(SharedCluster.Secured);
 
     [Test]
-    public void A_crash_brings_back_the_saved_values_and_their_own_crash_ends_kvctl()
+    public void Three_crashes_bring_back_the_saved_values_and_their_own_crash_ends_kvctl()
     {
         Exec().Out.ShouldBe("1\n");
         using var service = Start(trial: "1h").Prints("start 1\n");
         Put("A", "bad");
-        service.Prints("start bad\nstart 1\n").Prints("exited with status 3; changed: A\n");
-        Put("A", "2");
-        service.Prints("start 2\n").Prints("the cluster's values again").Type("4\n");
-        service.Prints("start 2\nstart 1\n").Type("5\n");
+        service.Prints("start 1\nstart bad\nstart bad\nstart bad\nstart 1\n");
+        service.Prints("exited with status 3; changed: A\n").Type("5\n");
         (service.End().ExitCode, Saved).ShouldBe((5, "1"));
     }
 
@@ -61,7 +59,7 @@ internal sealed class FallbackTests
         using var service = Start().Prints("start 1\n");
         Put("A", "2");
         if (verb == "put") _cluster.Done("delete", Prefix + key);
-        service.Prints("start 2\n").Out.ShouldBe("start 1\nstart 2\n");
+        service.Prints("start 2\n").Prints("the cluster's values again").Out.ShouldBe("start 1\nstart 2\n");
         Eventually.Holds(() => Saved == "2");
     }
 
@@ -102,13 +100,86 @@ internal sealed class FallbackTests
     }
 
     [Test]
-    public void A_token_without_the_right_deletes_the_copy_at_the_start()
+    public void A_token_without_the_right_deletes_the_copy_only_if_it_has_had_it()
     {
-        _token = _cluster.OutputOf("token", "create", $"{Name}-narrow", "--role", "read", "--prefix", "other/");
-        Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
-        (Exec().ExitCode, File.Exists(_path)).ShouldBe((7, false));
-        Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
-        Should.Throw<KvException>(() => Configure()).Code.ShouldBe(KvError.Unauthorized);
+        var (own, paths) = (_token, (string[])[_path, $"{_path}-provider"]);
+        Exec();
+        _path = paths[1];
+        Configure().Dispose();
+        _cluster.Done("token", "update", Name, "--prefix", "other/");
+        var other = _cluster.OutputOf("token", "create", $"{Name}-narrow", "--role", "read", "--prefix", "other/");
+        foreach (var token in (string[])[other, own])
+        {
+            (_token, _path) = (token, paths[0]);
+            Exec().ExitCode.ShouldBe(7);
+            _path = paths[1];
+            Should.Throw<KvException>(() => Configure()).Code.ShouldBe(KvError.Unauthorized);
+            paths.Count(File.Exists).ShouldBe(token == own ? 0 : 2);
+        }
+    }
+
+    [Test]
+    public void A_start_drops_an_emptied_override_and_a_job_spares_the_proven_values()
+    {
+        Put("host/A", "2");
+        string[] exec = ["exec", "--env", Prefix, "--env", $"{Prefix}host/", "--fallback", _path];
+        using var service = BackgroundProcess.Kvctl(
+            _token, [.. exec, "--restart-on-change", "--trial", "10ms", "--", "sh", "-c", Service]);
+        Eventually.Holds(() => File.Exists(_path));
+        var proven = File.ReadAllBytes(_path);
+        _cluster.Done("delete", $"{Prefix}host/A");
+        service.Prints("if that is intended, restart").Prints("start 2\n");
+        var job = Kvctl.Run(_token, [.. exec, "--", "printenv", "A"]);
+        job.Error.ShouldContain("this start drops its old variables");
+        (job.Out, service.Out).ShouldBe(("1\n", "start 2\n"));
+        File.ReadAllBytes(_path).ShouldBe(proven);
+    }
+
+    [Test]
+    [Slow]
+    public void The_time_in_which_workers_outlive_the_program_is_no_part_of_its_trial()
+    {
+        var run = Kvctl.Run(
+            _token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "2800ms",
+            "--", "sh", "-c", "trap '' TERM; sleep 600 & exit 3");
+        (run.ExitCode, Saved).ShouldBe((3, null));
+    }
+
+    [Test]
+    [Slow]
+    public void A_failed_save_is_repeated()
+    {
+        var folder = _path;
+        _path = $"{folder}/exec";
+        using var service = Start().Prints("cannot write the fallback file");
+        _path = $"{folder}/provider";
+        using var settings = Configure();
+        Directory.CreateDirectory(folder);
+        service.Prints("can be written again");
+        Eventually.Holds(() => Saved == "1" && File.Exists($"{folder}/exec"));
+    }
+
+    [Test]
+    [Slow]
+    public void The_refusal_of_a_new_cluster_is_an_outage_until_its_restore()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Static);
+        Use(cluster);
+        cluster.Done("snapshot", "save", cluster.PathOf("backup"));
+        Put("A", "2");
+        using var service = Start().Prints("start 2\n");
+        using var running = Configure();
+        cluster.Destroy();
+        cluster.Start().Done("token", "create", "grafana", "--role", "monitor");
+        service.Prints("a new cluster answers, and refuses the token");
+        Eventually.Holds(() => ProblemOf(running), problem => problem.Contains("refuses the token", StringComparison.Ordinal));
+        using (var started = Configure()) (Exec().Out, started["A"], Saved).ShouldBe(("2\n", "2", "2"));
+
+        cluster.Done("snapshot", "restore", cluster.PathOf("backup"));
+        service.Prints("start 2\nstart 1\n");
+        Eventually.Holds(() => running["A"] == "1" && Saved == "1");
+        cluster.Done("token", "revoke", Name);
+        service.End().ExitCode.ShouldBe(7);
         File.Exists(_path).ShouldBeFalse();
     }
 

@@ -16,6 +16,7 @@ internal sealed class FallbackFileTests
 
     private readonly List<string> _warnings = [];
     private string _folder = "";
+    private ClusterAnswer _answer;
 
     private string Location => Path.Combine(_folder, "kvd");
 
@@ -27,6 +28,7 @@ internal sealed class FallbackFileTests
     {
         _folder = Directory.CreateTempSubdirectory("kvd-fallback-").FullName;
         _warnings.Clear();
+        _answer = ClusterAnswer.Refused;
     }
 
     [TearDown]
@@ -40,7 +42,7 @@ internal sealed class FallbackFileTests
         Open().Save(One("a/K", "new"));
         Open(secret: 2, endpoint: "other:1").Load()!.Records[0][0].ValueText.ShouldBe("new");
         new FileInfo(Location).UnixFileMode.ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite);
-        Directory.GetFiles(_folder).ShouldBe([Location]);
+        Directory.GetFiles(_folder).ShouldBe([Location, $"{Location}.state"], ignoreOrder: true);
         _warnings.ShouldBeEmpty();
     }
 
@@ -88,7 +90,7 @@ internal sealed class FallbackFileTests
         for (var at = 0; at < whole.Length; at++)
         {
             byte[] flipped = [.. whole[..at], (byte)(whole[at] ^ 1), .. whole[(at + 1)..]];
-            foreach (var damaged in (byte[][])[whole[..at], flipped])
+            foreach (var damaged in (byte[][])[whole[..Math.Max(1, at)], flipped])
             {
                 _warnings.Clear();
                 File.WriteAllBytes(Location, damaged);
@@ -103,7 +105,7 @@ internal sealed class FallbackFileTests
     }
 
     [TestCase("echo precious > kvd")]
-    [TestCase("touch kvd")]
+    [TestCase("touch empty; ln -s empty kvd")]
     [TestCase("mkdir kvd")]
     [TestCase("mkfifo kvd")]
     [TestCase("ln -s valid kvd")]
@@ -115,7 +117,8 @@ internal sealed class FallbackFileTests
         var file = Open();
         file.Load().ShouldBeNull();
         file.Save(One("a/K", "other"));
-        file.DeleteIfRefused(s_refusal);
+        file.OnAccepted(1);
+        Refuse(file);
         Shell("ls -li --full-time -d kvd* valid | cmp - before; test ! -e missing");
         _warnings.ShouldHaveSingleItem().ShouldContain("name another path");
     }
@@ -132,24 +135,111 @@ internal sealed class FallbackFileTests
     }
 
     [Test]
-    public void Only_an_authenticated_refusal_deletes_the_copy_and_its_leftovers()
+    public void Only_a_sure_refusal_deletes_the_files_and_their_leftovers()
     {
-        Open().Save(One("a/K", "v"));
+        SaveAccepted();
+        Open(isJob: true).Save(One("a/K", "untried"));
         Shell($"cp kvd kvd.kvd-new-{Guid.NewGuid():N}; touch kvd.kvd-new-notes");
-        Open().DeleteIfRefused(new KvException(KvError.Unauthorized, "retired") { HasOtherKey = true });
-        Open().DeleteIfRefused(new KvException(KvError.NoQuorum, "down"));
-        Open(pin: 0).DeleteIfRefused(s_refusal);
-        Open().Load().ShouldNotBeNull();
-        Open().DeleteIfRefused(s_refusal);
+        Refuse(Open(), new KvException(KvError.Unauthorized, "retired") { HasOtherKey = true });
+        Refuse(Open(), new KvException(KvError.NoQuorum, "down"));
+        foreach (var unsure in (FallbackFile[])[Open(pin: 0), Open(secret: 2), Open(prefix: "mistyped/")])
+            Refuse(unsure).ShouldBeNull();
+        Directory.GetFiles(_folder).Length.ShouldBe(5);
+        Refuse(Open()).ShouldBeNull();
         Directory.GetFiles(_folder).ShouldBe([$"{Location}.kvd-new-notes"]);
+    }
+
+    [TestCase(false, ClusterAnswer.None)]
+    [TestCase(true, ClusterAnswer.Accepted)]
+    [TestCase(true, ClusterAnswer.WrongCluster)]
+    [TestCase(true, ClusterAnswer.WrongCluster, ClusterAnswer.None)]
+    public void A_refusal_that_the_recorded_cluster_does_not_repeat_keeps_the_copy(
+        bool isOutage, params ClusterAnswer[] answers)
+    {
+        SaveAccepted();
+        var file = Open();
+        foreach (var answer in answers)
+        {
+            _answer = answer;
+            (Refuse(file) is { Retryable: true }).ShouldBe(isOutage);
+        }
+
+        ValueOf(Open()).ShouldBe("proven");
+    }
+
+    [Test]
+    public void A_save_by_an_older_release_voids_the_companions()
+    {
+        SaveAccepted();
+        Open(isJob: true).Save(One("a/K", "untried"));
+        File.WriteAllBytes(Location, (Open().Load()! with { Records = One("a/K", "old release") }).Encode()!);
+        Refuse(Open()).ShouldBeNull();
+        var service = Open();
+        (ValueOf(service), ValueOf(Open(isJob: true))).ShouldBe(("old release", "old release"));
+        service.MarkProven();
+        ValueOf(Open(isJob: true)).ShouldBe("old release");
+        Open(isJob: true).Save(One("a/K", "next"));
+        (ValueOf(Open()), ValueOf(Open(isJob: true))).ShouldBe(("old release", "next"));
+    }
+
+    [TestCase("a/")]
+    [TestCase("other/")]
+    public void A_job_spares_proven_values_also_after_a_crash_within_a_save(string prefix)
+    {
+        SaveAccepted();
+        var before = File.ReadAllBytes(Location);
+        Open().Save(One("a/K", "lost"));
+        File.WriteAllBytes(Location, before);
+        Open(prefix, isJob: true).Save(One($"{prefix}K", "untried"));
+        (ValueOf(Open()), ValueOf(Open(prefix, isJob: true))).ShouldBe(("proven", "untried"));
+        _warnings.ShouldBeEmpty();
+    }
+
+    [TestCase("state")]
+    [TestCase("untried")]
+    public void Another_file_with_the_name_of_a_companion_is_left_alone(string ending)
+    {
+        Shell($"echo precious > kvd.{ending}");
+        SaveAccepted();
+        ValueOf(Open()).ShouldBe("proven");
+        Open(isJob: true).Save(One("a/K", "untried"));
+        _warnings[0].ShouldContain($"kvd.{ending}', and saving nothing there");
+        Refuse(Open());
+        File.ReadAllText($"{Location}.{ending}").ShouldBe("precious\n");
+    }
+
+    [Test]
+    public void A_failure_reads_the_same_at_each_attempt() => PrivateFile
+        .CauseOf(new IOException($"No space left on device : '/kvd.kvd-new-{Guid.NewGuid():N}'."))
+        .ShouldBe("No space left on device : '/kvd'");
+
+    private static string? ValueOf(FallbackFile file) => file.Load()?.Records[0][0].ValueText;
+
+    private static KvException? Refuse(FallbackFile file, KvException? failure = null)
+    {
+        var outage = file.OutageBehindAsync(failure ?? s_refusal, CancellationToken.None).GetAwaiter().GetResult();
+        file.DeleteIfRefused();
+        return outage;
+    }
+
+    private void SaveAccepted()
+    {
+        var file = Open();
+        file.OnAccepted(1);
+        file.Save(One("a/K", "proven"));
     }
 
     private void Shell(string script) => SystemTool.Run("sh", "-ec", $"cd {_folder}; {script}");
 
-    private FallbackFile Open(string prefix = "a/", uint pin = 1, byte secret = 1, string endpoint = "host:1")
+    private FallbackFile Open(
+        string prefix = "a/", uint pin = 1, byte secret = 1, string endpoint = "host:1", bool isJob = false)
     {
         var credentials = pin == 0 ? null : new Credentials(new KeyPin(0, pin), new[] { secret });
         var cluster = new KvClientOptions { Endpoints = [endpoint], Credentials = credentials };
-        return new FallbackFile(Location, cluster, [Encoding.UTF8.GetBytes(prefix)], _warnings.Add);
+        return new FallbackFile(Location, cluster, [Encoding.UTF8.GetBytes(prefix)], _warnings.Add)
+        {
+            SavesUntried = isJob,
+            AskAgain = (_, _) => Task.FromResult(_answer),
+        };
     }
 }

@@ -28,7 +28,7 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<string?> _fallback = Parameters.Text(
         "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
     private readonly Option<TimeSpan?> _trial = Parameters.Duration(
-        "--trial", "with --fallback, how long CMD must run before its values count as good (default 10s)");
+        "--trial", "how long CMD must run before its values count as good (default 10s)");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
         AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial);
@@ -62,35 +62,59 @@ internal sealed class ExecCommand : CtlCommand
             };
         var file = FallbackOf(parse, environment, context);
         using var status = new ServiceStatus(context);
-        var supply = new ValueSupply(environment, file, status, context);
-        await supply.LoadAsync();
-        await OfferFirstValuesAsync(parse, environment, supply, status, context);
-        foreach (var prefix in prefixes.Where((_, place) => supply.Choice.Wanted!.Records[place] is []))
-            context.Say($"kvctl: no key begins with '{prefix}', so '{command.Name}' gets no variables from there");
-        if (restarts)
+
+        // Without restarts, kvctl will not be there to see the end of a trial.
+        var choice = new ValueChoice(restarts ? parse.GetValue(_trial) ?? s_usualTrial : TimeSpan.Zero, Random.Shared);
+        var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
+        try
         {
-            var followers = environment.Prefixes.Select(prefix =>
-                new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, hasFallback: file is not null));
-            await using var watches = new FollowerGroup([.. followers], context.Interrupted);
-            var restarter = new Restarter(command, supply, parse.GetValue(_trial) ?? s_usualTrial, watches, context);
-            return await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
+            if (restarts) return (await SuperviseAsync(parse, supply, status, context)).OwnCode;
+            await OfferFirstValuesAsync(parse, supply, status, context);
+        }
+        finally
+        {
+            file?.DeleteIfRefused();
         }
 
-        // kvctl will not be there to see the end of a trial.
-        var values = supply.Choice.Start();
-        supply.Choice.OnTrialPassed();
-        supply.Publish();
+        var values = choice.Start();
+        choice.OnRunning(TimeSpan.Zero);
+        supply.Publish(TimeSpan.Zero);
 
         // Otherwise `systemctl status` would say for good that the service is waiting.
         status.Show("");
         throw ChildProcess.Become(command, values.Variables, context);
     }
 
+    private static async Task<Reading> FetchAsync(ValueSupply supply, CtlContext context)
+    {
+        var (environment, file) = (supply.Environment, supply.Fallback);
+        try
+        {
+            return supply.Choice.Saved is null
+                ? await FirstRead.FetchAsync(environment, context.Settings.Read, asksTopology: file is not null, context)
+                : await FirstRead.FetchBrieflyAsync(environment, context);
+        }
+        catch (KvException failure) when (file is not null)
+        {
+            if (await file.OutageBehindAsync(failure, context.Interrupted) is { } outage) throw outage;
+            throw;
+        }
+    }
+
+    private async Task<ChildExit> SuperviseAsync(
+        ParseResult parse, ValueSupply supply, ServiceStatus status, CtlContext context)
+    {
+        await OfferFirstValuesAsync(parse, supply, status, context);
+        var followers = supply.Environment.Prefixes.Select(prefix =>
+            new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, supply.Fallback));
+        await using var watches = new FollowerGroup([.. followers], context.Interrupted);
+        var restarter = new Restarter(context.Settings.Child!, supply, watches, context);
+        return await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
+    }
+
     private FallbackFile? FallbackOf(ParseResult parse, CommandEnvironment environment, CtlContext context)
     {
         var path = parse.GetValue(_fallback);
-        if (path is null && parse.GetValue(_trial) is not null)
-            throw new UsageException("--trial works only with --fallback");
         if (path is null) return null;
         if (Path.GetFileName(path) is "") throw new UsageException("--fallback needs the path of a file");
         if (context.Settings.Read == ReadConsistency.Quorum)
@@ -99,28 +123,24 @@ internal sealed class ExecCommand : CtlCommand
                 + $"remove it, or remove --consistency strong ({GlobalOptions.ConsistencyVariable})");
         }
 
-        return new FallbackFile(path, context.ClientOptions, environment.Prefixes, text => context.Say($"kvctl: {text}"));
+        return new FallbackFile(path, context.ClientOptions, environment.Prefixes, context.Warn)
+        {
+            SavesUntried = !parse.GetValue(_restart),
+        };
     }
 
     /// <exception cref="KvException">The command has no values to start with, or the token is refused.</exception>
     private async Task OfferFirstValuesAsync(
-        ParseResult parse, CommandEnvironment environment, ValueSupply supply, ServiceStatus status, CtlContext context)
+        ParseResult parse, ValueSupply supply, ServiceStatus status, CtlContext context)
     {
+        await supply.LoadAsync(context.Interrupted);
         var hasCopy = supply.Choice.Saved is not null;
         var wait = parse.GetValue(_wait);
-        FirstRead? read = null;
         try
         {
-            read = await status.RetryOutagesAsync(
-                () => hasCopy ? FirstRead.FetchBrieflyAsync(environment, context) : FirstRead.FetchAsync(environment, context),
-                hasCopy && wait == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : wait);
-            if (read.IsStale && supply.Fallback?.Copy?.IsOlderThan(read.Records.SelectMany(records => records)) == false)
-                supply.Choice.OnNoValues("no primary has answered");
-            else await supply.OfferAsync(read.Records, read.IsStale, context.Interrupted);
-        }
-        catch (KvException refusal) when (hasCopy && read is not null)
-        {
-            supply.Choice.OnNoValues(ServiceStatus.Text(refusal));
+            var reading = await status.RetryOutagesAsync(
+                () => FetchAsync(supply, context), hasCopy && wait == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : wait);
+            await supply.OfferFirstAsync(reading, context.Interrupted);
         }
         catch (KvException outage) when (hasCopy && (ServiceStatus.IsOutage(outage) || outage.HasOtherKey))
         {
@@ -128,10 +148,9 @@ internal sealed class ExecCommand : CtlCommand
             var cause = parse.GetValue(_restart) ? "" : $": {ServiceStatus.Text(outage)}";
             supply.Choice.OnNoValues($"the cluster is unavailable{cause}");
         }
-        catch (KvException failure)
-        {
-            supply.Fallback?.DeleteIfRefused(failure);
-            throw;
-        }
+
+        var (records, program) = (supply.Choice.Wanted!.Records, context.Settings.Child!.Name);
+        foreach (var prefix in parse.GetValue(_prefixes)!.Where((_, place) => records[place] is []))
+            context.Say($"kvctl: no key begins with '{prefix}', so '{program}' gets no variables from there");
     }
 }

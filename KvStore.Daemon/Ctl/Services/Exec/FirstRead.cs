@@ -7,28 +7,56 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
-/// <summary>The records of each prefix when `exec` starts. Unlike a watch, a scan needs no majority.</summary>
-internal sealed record FirstRead(ScanRecord[][] Records, bool IsStale)
+/// <summary>Reads each prefix when `exec` starts. Unlike a watch, a scan needs no majority.</summary>
+internal static class FirstRead
 {
     /// <summary>Two endpoints may use up their timeouts, and the third can still answer.</summary>
     private const int TimeoutsAtMost = 3;
 
-    public static async Task<FirstRead> FetchAsync(CommandEnvironment environment, CtlContext context)
+    /// <param name="asksTopology">Whether the caller needs the cluster id, and must know of a restore.</param>
+    public static async Task<Reading> FetchAsync(
+        CommandEnvironment environment, ReadConsistency consistency, bool asksTopology, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
+        var before = asksTopology ? await client.FetchTopologyAsync(default, context.Interrupted) : null;
         var scans = new List<(ScanRecord[] Records, bool IsStale)>();
-        foreach (var prefix in environment.Prefixes) scans.Add(await ScanAsync(client, prefix, environment, context));
-        return new FirstRead([.. scans.Select(scan => scan.Records)], scans.Exists(scan => scan.IsStale));
+        foreach (var prefix in environment.Prefixes)
+            scans.Add(await ScanAsync(client, prefix, consistency, environment, context));
+        var reading = new Reading(
+            [.. scans.Select(scan => scan.Records)], scans.Exists(scan => scan.IsStale), before?.ClusterId ?? 0);
+        if (before is null || !scans.Exists(scan => scan.Records is [])) return reading;
+
+        // A restore may have begun or ended between the scans.
+        var after = await client.FetchTopologyAsync(default, context.Interrupted);
+        return reading with { MayBeRestoring = after.Restore.IsRunning || after.Restore != before.Restore };
+    }
+
+    /// <summary>Whether the prefixes that a watch shows as empty are so outside a restore.</summary>
+    public static async Task<bool> ConfirmsEmptyAsync(
+        ScanRecord[][] watched, CommandEnvironment environment, CtlContext context)
+    {
+        if (!watched.SkipWhile(part => part is []).Any(part => part is [])) return true;
+        try
+        {
+            var read = await FetchAsync(environment, ReadConsistency.Quorum, asksTopology: true, context);
+            return !read.MayBeRestoring && watched.Zip(read.Records).All(part => part is not ([], [_, ..]));
+        }
+        catch (KvException)
+        {
+            return false;
+        }
     }
 
     /// <summary>Ends well within systemd's start timeout, however many nodes or DNS lookups hang.</summary>
-    public static async Task<FirstRead> FetchBrieflyAsync(CommandEnvironment environment, CtlContext context)
+    public static async Task<Reading> FetchBrieflyAsync(CommandEnvironment environment, CtlContext context)
     {
         var limit = TimeSpan.FromTicks(Math.Min(TimeoutsAtMost * context.Settings.Timeout.Ticks, TimeSpan.TicksPerDay));
         using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
         try
         {
-            return await FetchAsync(environment, context.Until(abandoned.Token)).WaitAsync(limit, context.Interrupted);
+            var limited = context.Until(abandoned.Token);
+            return await FetchAsync(environment, context.Settings.Read, asksTopology: true, limited)
+                .WaitAsync(limit, context.Interrupted);
         }
         catch (TimeoutException)
         {
@@ -38,9 +66,9 @@ internal sealed record FirstRead(ScanRecord[][] Records, bool IsStale)
     }
 
     private static async Task<(ScanRecord[] Records, bool IsStale)> ScanAsync(
-        KvClient client, byte[] prefix, CommandEnvironment environment, CtlContext context)
+        KvClient client, byte[] prefix, ReadConsistency consistency, CommandEnvironment environment, CtlContext context)
     {
-        var request = new ScanRequest { Consistency = context.Settings.Read, Prefix = prefix, LimitRecords = Limits.ScanRecords };
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords };
         var (records, bytes, achieved) = (new List<ScanRecord>(), 0L, request.Consistency);
         await foreach (var page in client.ScanAsync(request, context.Interrupted))
         {

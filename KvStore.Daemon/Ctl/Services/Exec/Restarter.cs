@@ -12,126 +12,151 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// Runs a command, and restarts it when its variables have changed. An outage, a refused record or an emptied prefix
 /// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
-/// <param name="trial">How long the command must run before its values count as good.</param>
-internal sealed class Restarter(
-    ChildCommand command, ValueSupply supply, TimeSpan trial, FollowerGroup watches, CtlContext context)
+internal sealed class Restarter(ChildCommand command, ValueSupply supply, FollowerGroup watches, CtlContext context)
 {
     /// <summary>How often the status gets the copy's new age.</summary>
-    private const double RefreshMs = 60_000;
+    private static readonly TimeSpan s_refreshPause = TimeSpan.FromMinutes(1);
+
+    /// <summary>No watch tells of the end of a restore, so a start that waits for it asks this often.</summary>
+    private static readonly TimeSpan s_restorePause = TimeSpan.FromSeconds(5);
 
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
     private readonly ValueChoice _choice = supply.Choice;
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
 
-    /// <summary>Whether all watches have records.</summary>
-    private bool _isFollowing;
+    /// <summary>Why some or all variables are the old ones, or null.</summary>
+    private string? _problem;
 
     /// <summary>Returns when the command ends by itself, or after a signal to kvctl.</summary>
     /// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
-    /// <returns>The exit status of kvctl.</returns>
     /// <exception cref="KvException">A watch has ended, and so has the command.</exception>
-    public async Task<int> RunAsync(TimeSpan stopTimeout)
+    public async Task<ChildExit> RunAsync(TimeSpan stopTimeout)
     {
         while (true)
         {
-            using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
-            using var ended = new CancellationTokenSource();
-            var values = _choice.Start();
-            var options = new ChildOptions { Variables = values.Variables, Stop = stop.Token, StopTimeout = stopTimeout };
-            var changing = AwaitChangeAsync(values, stop, ended.Token);
-            ChildExit exit;
-            try
-            {
-                // The guard would look for the program in the PATH of the records.
-                exit = await ChildProcess.RunAsync(command.WithPath(), options, context);
-            }
-            finally
-            {
-                await ended.CancelAsync();
-            }
-
-            var isChanged = await changing;
+            var (exit, isChanged) = await RunOnceAsync(stopTimeout);
             if (exit.IsExpired)
                 Say($"{_name} was killed, because it did not end within {SpokenDuration.Of(stopTimeout)} of SIGTERM");
-            if (watches.Failure is { } failure)
-            {
-                supply.Fallback?.DeleteIfRefused(failure);
-                watches.ThrowIfFailed();
-            }
-
-            if (!isChanged && (context.Interrupted.IsCancellationRequested || !_choice.OnExit(exit))) return exit.OwnCode;
+            watches.ThrowIfFailed();
+            if (!isChanged && (context.Interrupted.IsCancellationRequested || !_choice.OnExit(exit, _clock.Elapsed)))
+                return exit;
             context.Interrupted.ThrowIfCancellationRequested();
 
             // The records may have changed again while the command stopped.
-            if (_isFollowing) await UpdateAsync(context.Interrupted);
+            watches.Refresh();
+            await UpdateAsync(context.Interrupted);
+            var pausing = $"with the new values, {_name} {exit}; it gets another attempt";
+            if (_choice.IsPausing) Say(pausing);
+            await FollowAsync(() => _choice.IsPausing, pausing, context.Interrupted);
             context.Interrupted.ThrowIfCancellationRequested();
+            watches.ThrowIfFailed();
         }
     }
 
-    /// <summary>Cancels <paramref name="stop"/> when the records give other valid variables.</summary>
-    /// <returns>False if the command ends first, or a watch does.</returns>
-    private async Task<bool> AwaitChangeAsync(ValueSet current, CancellationTokenSource stop, CancellationToken ended)
+    private async Task<(ChildExit Exit, bool IsChanged)> RunOnceAsync(TimeSpan stopTimeout)
     {
-        var running = $"running {_name}; variables: {HumanText.Count(current.Variables.Count)}";
-        watches.ShowProgress(running);
-        var started = Stopwatch.GetTimestamp();
-        while (await AwaitRecordsAsync(started, ended))
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed, context.Interrupted);
+        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var values = _choice.Start();
+        supply.Publish(_clock.Elapsed);
+        var options = new ChildOptions
         {
-            _isFollowing = true;
-            var problem = await UpdateAsync(ended);
-            if (ended.IsCancellationRequested) break;
-            if (problem is not null) Say(problem);
-            else watches.ShowProgress(running);
-            if (current.HasVariablesOf(_choice.Wanted)) continue;
+            Variables = values.Variables,
+            Stop = stop.Token,
+            StopTimeout = stopTimeout,
+            OnStarted = started.SetResult,
+            OnEnded = ended.Cancel,
+        };
+        var changing = AwaitChangeAsync(values, started.Task, stop, ended.Token);
+
+        // The guard would look for the program in the PATH of the records.
+        var running = ChildProcess.RunAsync(command.WithPath(), options, context);
+        await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ended.CancelAsync();
+        var isChanged = await changing;
+        return (await running, isChanged);
+    }
+
+    /// <summary>Cancels <paramref name="stop"/> when the command should have other variables.</summary>
+    /// <returns>False if the command ends first, or a watch does.</returns>
+    private async Task<bool> AwaitChangeAsync(
+        ValueSet current, Task started, CancellationTokenSource stop, CancellationToken ended)
+    {
+        await started.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _choice.OnRunning(_clock.Elapsed);
+        var running = $"running {_name}; variables: {HumanText.Count(current.Variables.Count)}";
+        var isChanged = await FollowAsync(() => current.HasVariablesOf(_choice.Wanted), running, ended);
+        _choice.OnStopping();
+        if (isChanged)
+        {
             Say($"restarting {_name}; changed: {_choice.Wanted!.NamesChangedSince(current)}");
             await stop.CancelAsync();
-            return true;
         }
-
-        // The command may take long to stop, and kvctl may be killed meanwhile.
-        supply.Fallback?.DeleteIfRefused(watches.Failure);
-        if (watches.Failed.IsCancellationRequested) Say($"stopping {_name}, because the watch of its keys has ended");
-        return false;
-    }
-
-    /// <summary>Waits as <see cref="FollowerGroup.AwaitChangeAsync"/> does, and meanwhile ends the trial.</summary>
-    private async Task<bool> AwaitRecordsAsync(long started, CancellationToken ended)
-    {
-        if (supply.Fallback is null) return await watches.AwaitChangeAsync(ended);
-        while (!ended.IsCancellationRequested && watches.Failure is null)
+        else if (watches.Failure is not null)
         {
-            var leftMs = Math.Ceiling((trial - Stopwatch.GetElapsedTime(started)).TotalMilliseconds);
-            if (leftMs <= 0) _choice.OnTrialPassed();
-            supply.Publish();
-            using var due = CancellationTokenSource.CreateLinkedTokenSource(ended);
-            due.CancelAfter(TimeSpan.FromMilliseconds(leftMs is > 0 and < RefreshMs ? leftMs : RefreshMs));
-            if (await watches.AwaitChangeAsync(due.Token)) return true;
-            if (!due.IsCancellationRequested) break;
+            // The command may take long to stop, and kvctl may be killed meanwhile.
+            supply.Fallback?.DeleteIfRefused();
+            Say($"stopping {_name}, because the watch of its keys has ended");
+        }
+
+        return isChanged;
+    }
+
+    /// <summary>Passes records and time to the choice while a condition holds.</summary>
+    /// <returns>False if it is cancelled first, or a watch ends.</returns>
+    private async Task<bool> FollowAsync(Func<bool> holds, string progress, CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested && !watches.HasEnded)
+        {
+            supply.Publish(_clock.Elapsed);
+            if (!holds()) return true;
+            watches.ShowProgress(_problem ?? progress);
+            using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            due.CancelAfter(MsUntilDue());
+            if (await watches.AwaitUpdateAsync(due.Token) || _choice.IsStarting) await UpdateAsync(cancellation);
         }
 
         return false;
     }
 
-    /// <summary>Accepts the latest records, unless they are refused or their decryption is cancelled.</summary>
-    /// <returns>Why some or all variables are the old ones, or null.</returns>
-    private async Task<string?> UpdateAsync(CancellationToken cancellation)
+    private int MsUntilDue()
     {
+        var longest = _choice.IsStarting ? s_restorePause : s_refreshPause;
+        TimeSpan?[] times = [longest, _choice.Due - _clock.Elapsed, supply.Fallback?.UntilRetry];
+        return (int)Math.Max(0, Math.Ceiling(times.Min().GetValueOrDefault().TotalMilliseconds));
+    }
+
+    /// <summary>Offers the records of the watches, if all have some.</summary>
+    private async Task UpdateAsync(CancellationToken cancellation)
+    {
+        if (watches.Copies is not [_, ..] copies || cancellation.IsCancellationRequested) return;
+        var before = _problem;
         try
         {
-            var isStale = watches.Followers.Any(follower => follower.IsStale);
-            var records = watches.Followers.Select(follower => follower.Records.Values);
-            return await supply.OfferAsync(records, isStale, cancellation) is { } emptied
+            var isStale = copies.Any(copy => copy.IsStale || copy.ClusterId != copies[0].ClusterId);
+            var reading = new Reading([.. copies.Select(copy => copy.Records.Values.ToArray())], isStale, copies[0].ClusterId);
+            if (_choice.IsStarting && !isStale)
+            {
+                var found = supply.Selected(reading.Records);
+                var isWhole = await FirstRead.ConfirmsEmptyAsync(found, supply.Environment, context.Until(cancellation));
+                reading = reading with { MayBeRestoring = !isWhole };
+            }
+
+            _problem = await supply.OfferAsync(reading, cancellation) is { } emptied
                 ? $"{_name} keeps its old variables from '{emptied}', where no key is left, until keys return"
                 : null;
         }
         catch (KvException refusal)
         {
-            _choice.OnNoValues("a key is refused");
-            return $"{_name} keeps its old variables: {ServiceStatus.Text(refusal)}";
+            _problem = $"{_name} keeps its old variables: {ServiceStatus.Text(refusal)}";
         }
         catch (OperationCanceledException)
         {
-            return null;
+            // The command has ended. The records are offered again before its next start.
         }
+
+        if (_problem is not null && _problem != before) Say(_problem);
     }
 
     private void Say(string progress)

@@ -1,85 +1,147 @@
 using KvStore.Daemon.Ctl.Framework.Children;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
-/// <summary>One version of a command's configuration.</summary>
-/// <param name="Records">Those of each prefix, as they are stored.</param>
-/// <param name="Variables">What they have become. They may hold the clear text of secrets.</param>
-/// <param name="IsStale">Whether the cluster may have had other records.</param>
-internal sealed record ValueSet(
-    ScanRecord[][] Records, IReadOnlyList<(string Name, string Value)> Variables, bool IsStale = false)
+/// <summary>
+/// Decides which values a command runs with and when, and which are saved as good. It has no I/O, and gets the time
+/// handed in. docs/reference/command-line.md has the rules.
+/// </summary>
+/// <param name="trial">How long the command must run before its values are proven.</param>
+/// <param name="jitter">All hosts restart together, and should not repeat that after a failure.</param>
+internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 {
-    public bool HasVariablesOf(ValueSet? other) => other is not null && Variables.SequenceEqual(other.Variables);
+    private const int Attempts = 3;
+    private const int ShortestPauseMs = 1_000;
+    private const int LongestPauseMs = 3_000;
+    private const int FirstRewritePauseSeconds = 5;
+    private const int LongestRewritePauseSeconds = 600;
 
-    public string NamesChangedSince(ValueSet before)
-    {
-        var changed = Variables.Except(before.Variables).Concat(before.Variables.Except(Variables));
-        return EscapedText.Shortened(string.Join(", ", changed.Select(variable => variable.Name).Distinct()));
-    }
-}
+    /// <summary>The places of the prefixes that the start has accepted as empty, and that have stayed so.</summary>
+    private readonly HashSet<int> _acceptedEmpty = [];
 
-/// <summary>Decides which values a command runs with, and which are saved as good. It has no clock and no I/O.</summary>
-/// <param name="saved">The values of the fallback file, if there are any.</param>
-internal sealed class ValueChoice(ValueSet? saved)
-{
-    /// <summary>The last valid values from the cluster, unless the command has failed with them.</summary>
+    /// <summary>The last valid values from the cluster.</summary>
     private ValueSet? _latest;
 
-    private ValueSet? _running;
-    private ValueSet? _failed;
+    /// <summary>What <see cref="_latest"/> was at its rejection. Null unless it is rejected.</summary>
+    private ValueSet? _rejected;
 
-    public ValueSet? Saved { get; private set; } = saved;
+    private ValueSet? _running;
+    private string? _reason;
+    private bool _isStale = true;
+    private bool _hasSaved;
+    private bool _hasPassedTrial;
+    private TimeSpan? _trialEnd;
+    private TimeSpan? _nextAttempt;
+
+    /// <summary>How often the command has failed with the variables of <see cref="_latest"/>, and how last.</summary>
+    private (int Count, TimeSpan At, string? Text) _failures;
+
+    public ValueSet? Saved { get; private set; }
 
     /// <summary>What the command should run with. Null if it cannot start.</summary>
-    public ValueSet? Wanted => _latest ?? Saved;
+    public ValueSet? Wanted => _rejected is null ? _latest ?? Saved : Saved;
 
     /// <summary>Why some or all wanted values are the saved ones, or null.</summary>
-    public string? Reason { get; private set; }
+    public string? Reason => _rejected is null ? _reason : $"with the new values, the program {_failures.Text}";
 
-    public bool HasPassedTrial { get; private set; }
+    /// <summary>Whether the first current read outside a restore is still to come.</summary>
+    public bool IsStarting { get; private set; } = true;
+
+    /// <summary>Whether the command must wait for its next attempt.</summary>
+    public bool IsPausing => _rejected is null && _nextAttempt is not null;
+
+    /// <summary>When <see cref="Advance"/> has work, or null.</summary>
+    public TimeSpan? Due => _trialEnd is null || _nextAttempt < _trialEnd ? _nextAttempt : _trialEnd;
+
+    /// <summary>Whether the saved values are wanted and have passed this trial, and the watch is current.</summary>
+    public bool HasProvenSaved =>
+        _hasPassedTrial && !_isStale && _running!.HasVariablesOf(Saved) && _running.HasVariablesOf(Wanted);
+
+    public void OnLoaded(ValueSet saved) => Saved = saved;
+
+    /// <summary>The cluster has answered. <see cref="OnValues"/> or <see cref="OnNoValues"/> follows.</summary>
+    /// <returns>Its records, with the old ones for each emptied prefix that keeps them.</returns>
+    public ScanRecord[][] OnReading(Reading reading)
+    {
+        var records = reading.Records;
+        _isStale = reading.IsStale;
+        if (IsStarting && reading is { IsStale: false, MayBeRestoring: false })
+        {
+            IsStarting = false;
+            _acceptedEmpty.UnionWith(Enumerable.Range(0, records.Length).SkipWhile(place => records[place] is []));
+        }
+
+        _acceptedEmpty.RemoveWhere(place => records[place] is not []);
+
+        // To replace a configuration, users delete it and then import the new one.
+        return [.. records.Select((part, place) =>
+            part is [] && !_acceptedEmpty.Contains(place) ? Wanted?.Records[place] ?? [] : part)];
+    }
 
     /// <summary>The cluster has valid values.</summary>
     /// <param name="reason">Why a part of them comes from the saved ones, if one does.</param>
     public void OnValues(ValueSet values, string? reason = null)
     {
-        if (values.HasVariablesOf(_failed)) return;
-        (_latest, _failed, Reason) = (values, null, reason);
+        if (!values.HasVariablesOf(_latest))
+        {
+            (_failures, _rejected, _nextAttempt) = (default, null, null);
+        }
+        else if (_rejected?.IsRewrittenBy(Saved!.ChangesIn(values.Records)) == true)
+        {
+            // Each attempt stops the command, and a job may rewrite the key every second.
+            var seconds = FirstRewritePauseSeconds * Math.Pow(2, _failures.Count - Attempts);
+            _nextAttempt = _failures.At + TimeSpan.FromSeconds(Math.Min(seconds, LongestRewritePauseSeconds));
+        }
+
+        (_latest, _reason) = (values, reason);
     }
 
     /// <summary>The cluster is unavailable, or its records are refused.</summary>
     public void OnNoValues(string reason)
     {
-        if (_latest is null && _failed is null && Saved is not null) Reason = reason;
+        if (_latest is null && Saved is not null) _reason = reason;
     }
 
-    /// <summary>Begins a trial, and returns its values.</summary>
+    /// <summary>Returns the values for the next run of the command.</summary>
     public ValueSet Start()
     {
-        HasPassedTrial = false;
+        (_hasPassedTrial, _hasSaved) = (false, false);
         return _running = Wanted ?? throw new InvalidOperationException("the command has no values");
     }
 
-    public void OnTrialPassed() => HasPassedTrial = true;
+    /// <summary>The command's process exists, so its trial begins.</summary>
+    public void OnRunning(TimeSpan now) => _trialEnd = now + trial;
+
+    /// <summary>The command has ended, or is told to. The time that this takes is no part of its trial.</summary>
+    public void OnStopping() => _trialEnd = null;
+
+    /// <summary>Ends the trial and the pause, if their time has come.</summary>
+    public void Advance(TimeSpan now)
+    {
+        if (now >= _trialEnd) (_hasPassedTrial, _trialEnd) = (true, null);
+        if (now >= _nextAttempt) (_rejected, _nextAttempt) = (null, null);
+    }
 
     /// <summary>Returns the values to save now. Other records with the running variables need no new trial.</summary>
     public ValueSet? TakeSave()
     {
-        var isGood = HasPassedTrial && _latest is { IsStale: false } && _latest.HasVariablesOf(_running);
-        return isGood && !ReferenceEquals(_latest, Saved) ? Saved = _latest : null;
+        if (!_hasPassedTrial || _isStale || _latest is not { IsStale: false } good) return null;
+        if (!good.HasVariablesOf(_running)) return null;
+        var isRewrite = _hasSaved && good.HasRecordsOf(Saved!);
+        (Saved, _hasSaved) = (good, true);
+        return isRewrite ? null : good;
     }
 
     /// <summary>The command has ended by itself.</summary>
     /// <returns>Whether to start it again.</returns>
-    public bool OnExit(ChildExit exit)
+    public bool OnExit(ChildExit exit, TimeSpan now)
     {
-        // A signal that asks for a stop says nothing about the values.
-        var hasFailed = !exit.IsSuccess && exit.OwnCode == exit.Code;
-        if (!hasFailed || HasPassedTrial || Saved is null || Saved.HasVariablesOf(_running)) return false;
+        if (!exit.IsFailure || _hasPassedTrial || Saved is null || Saved.HasVariablesOf(_running)) return false;
         if (!_running!.HasVariablesOf(_latest)) return true;
-        (_latest, _failed) = (null, _running);
-        Reason = $"with the new values, the program {exit}; changed: {_running.NamesChangedSince(Saved)}";
+        _failures = (_failures.Count + 1, now, $"{exit}; changed: {_running.NamesChangedSince(Saved)}");
+        if (_failures.Count >= Attempts) _rejected = _latest;
+        else _nextAttempt = now + TimeSpan.FromMilliseconds(jitter.Next(ShortestPauseMs, LongestPauseMs));
         return true;
     }
 }

@@ -7,65 +7,99 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>Feeds a <see cref="ValueChoice"/> with records, and does its work: the fallback file and the status.</summary>
 /// <param name="file">Null without --fallback.</param>
+/// <param name="pin">See <see cref="ServiceStatus.Pin"/>.</param>
 internal sealed class ValueSupply(
-    CommandEnvironment environment, FallbackFile? file, ServiceStatus status, CtlContext context)
+    CommandEnvironment environment, ValueChoice choice, FallbackFile? file, Action<string?> pin, Action<string> warn)
 {
     private string? _saidReason;
 
-    public ValueChoice Choice { get; private set; } = new(null);
+    public ValueChoice Choice => choice;
+
+    public CommandEnvironment Environment => environment;
 
     public FallbackFile? Fallback => file;
 
     /// <summary>The command can write the file, so its records pass the same checks as those of the cluster.</summary>
-    public async Task LoadAsync()
+    public async Task LoadAsync(CancellationToken cancellation)
     {
-        if (file?.Load() is not { } copy) return;
+        file?.Load();
+        while (choice.Saved is null && file?.Copy is { } copy)
+        {
+            try
+            {
+                var records = Selected(copy.Records);
+                choice.OnLoaded(new ValueSet(records, await environment.OfAsync(records, cancellation)));
+            }
+            catch (KvException refusal)
+            {
+                file.Reject(refusal.Message);
+            }
+        }
+    }
+
+    /// <summary>Offers the reading of a start, and resorts to the copy if that is stale or refused.</summary>
+    /// <exception cref="KvException">A record is refused, and there is no copy.</exception>
+    public async Task OfferFirstAsync(Reading reading, CancellationToken cancellation)
+    {
         try
         {
-            var records = Selected(copy.Records);
-            Choice = new ValueChoice(new ValueSet(records, await environment.OfAsync(records, context.Interrupted)));
+            if (reading.IsStale && file?.Copy?.IsOlderThan(reading.Records.SelectMany(records => records)) == false)
+                choice.OnNoValues("no primary has answered");
+            else await OfferAsync(reading, cancellation);
         }
-        catch (KvException refusal)
+        catch (KvException refusal) when (choice.Saved is not null)
         {
-            file.Reject(refusal.Message);
+            choice.OnNoValues(ServiceStatus.Text(refusal));
         }
     }
 
-    /// <param name="records">What the cluster has under each prefix.</param>
     /// <returns>A prefix that has become empty and keeps its old records, or null.</returns>
     /// <exception cref="KvException">A record is refused.</exception>
-    public async Task<string?> OfferAsync(
-        IEnumerable<IEnumerable<ScanRecord>> records, bool isStale, CancellationToken cancellation)
+    public async Task<string?> OfferAsync(Reading reading, CancellationToken cancellation)
     {
-        string? emptied = null, reason = null;
-        var latest = Selected(records);
-        for (var place = 0; place < latest.Length; place++)
+        if (!reading.IsStale) file?.OnAccepted(reading.ClusterId);
+        var (found, wasStarting) = (Selected(reading.Records), choice.IsStarting);
+        var records = choice.OnReading(reading with { Records = found });
+        string? kept = null, reason = null;
+        for (var place = found.Length - 1; place >= 0; place--)
         {
-            // To replace a configuration, users delete it and then import the new one.
-            if (latest[place] is not [] || Choice.Wanted?.Records[place] is not [_, ..] old) continue;
-            latest[place] = old;
-            emptied = ServiceStatus.Text(environment.Prefixes[place]);
-            if (old == Choice.Saved?.Records[place])
-                reason = $"no key is left under '{emptied}'; if that is intended, delete the fallback file and restart";
+            if (found[place] is not [] || choice.Wanted?.Records[place] is not [_, ..]) continue;
+            var prefix = ServiceStatus.Text(environment.Prefixes[place]);
+            if (records[place] is not []) kept = prefix;
+            else if (wasStarting) warn($"no key is left under '{prefix}', so this start drops its old variables");
+            if (records[place] is [] || records[place] != choice.Saved?.Records[place]) continue;
+            var remedy = found.Take(place).Any(part => part is not []) ? "" : "delete the fallback file and ";
+            reason = $"no key is left under '{prefix}'; if that is intended, {remedy}restart";
         }
 
-        var variables = await environment.OfAsync(latest, cancellation);
-        Choice.OnValues(new ValueSet(latest, variables, isStale || emptied is not null), reason);
-        return emptied;
+        try
+        {
+            var variables = await environment.OfAsync(records, cancellation);
+            choice.OnValues(new ValueSet(records, variables, reading.IsStale) { KeptPrefix = kept }, reason);
+            return kept;
+        }
+        catch (KvException)
+        {
+            choice.OnNoValues("a key is refused");
+            throw;
+        }
     }
 
-    /// <summary>Saves the values if that is due, and shows whether the copy is in use.</summary>
-    public void Publish()
+    /// <summary>Does what is due, and shows whether the copy is in use or cannot be saved.</summary>
+    public void Publish(TimeSpan now)
     {
+        choice.Advance(now);
         if (file is null) return;
-        if (Choice.TakeSave() is { } good) file.Save(good.Records);
-        var reason = Choice.Reason;
-        var note = reason is null ? null : $"using {file.Copy?.Describe(DateTimeOffset.UtcNow)}: {reason}";
-        status.Pin(note);
-        if (reason != _saidReason) context.Say($"kvctl: {note ?? "using the cluster's values again"}");
+        if (choice.TakeSave() is { } good) file.Save(good.Records);
+        else if (choice.HasProvenSaved) file.MarkProven();
+        file.RetryIfDue();
+        var reason = choice.Reason;
+        var note = reason is null ? null : $"using {file.Copy?.Describe(file.Clock.GetUtcNow())}: {reason}";
+        pin(note is null || file.Problem is null ? note ?? file.Problem : $"{note}; {file.Problem}");
+        if (reason != _saidReason) warn(note ?? "using the cluster's values again");
         _saidReason = reason;
     }
 
-    private ScanRecord[][] Selected(IEnumerable<IEnumerable<ScanRecord>> records) =>
-        [.. environment.Prefixes.Zip(records, environment.Select)];
+    /// <summary>Leaves out the records that become no variables.</summary>
+    public ScanRecord[][] Selected(ScanRecord[][] records) => [.. environment.Prefixes.Zip(records, environment.Select)];
 }

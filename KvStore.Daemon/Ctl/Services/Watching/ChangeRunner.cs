@@ -19,25 +19,28 @@ internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, Ct
     /// <summary>Ends only by an exception. If the watch ends during a run, the command is stopped first.</summary>
     public async Task RunAsync()
     {
-        Records? applied = null;
         var pause = s_shortestPause;
-        await AwaitChangeAsync(Timeout.InfiniteTimeSpan);
+        await watch.AwaitUpdateAsync(CancellationToken.None);
+        ThrowIfEnded();
         while (true)
         {
-            var records = watch.Followers[0].Records;
+            var records = watch.Copies[0].Records;
 
             // A failed run may have done half of its work, so it is repeated even if the records return to those of the last good run.
-            if (applied is null || !AreEqual(applied, records)) applied = await TryRunAsync(records, pause) ? records : null;
-            await AwaitChangeAsync(applied is null ? pause : Timeout.InfiniteTimeSpan);
-            pause = applied is null ? Shorter(2 * pause, s_longestPause) : s_shortestPause;
+            var isApplied = await TryRunAsync(records, pause);
+            await AwaitChangeAsync(records, isApplied ? Timeout.InfiniteTimeSpan : pause);
+            pause = isApplied ? s_shortestPause : Shorter(2 * pause, s_longestPause);
         }
     }
 
-    private async Task AwaitChangeAsync(TimeSpan time)
+    /// <summary>Waits until keys or values differ from these records, or the time is up.</summary>
+    private async Task AwaitChangeAsync(Records records, TimeSpan time)
     {
         using var limit = new CancellationTokenSource(time);
-        await watch.AwaitChangeAsync(limit.Token);
+        while (await watch.AwaitUpdateAsync(limit.Token))
+            if (!RecordFollower.HaveEqualValues(records.Values, watch.Copies[0].Records.Values)) break;
         ThrowIfEnded();
+        if (limit.IsCancellationRequested) watch.Refresh();
     }
 
     private void ThrowIfEnded()
@@ -67,9 +70,6 @@ internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, Ct
         if (!exit.IsSuccess) context.Say($"kvctl: {progress}");
         return exit.IsSuccess;
     }
-
-    private static bool AreEqual(Records a, Records b) => a.Count == b.Count && a.Values.Zip(b.Values).All(
-        pair => pair.First.Key.Span.SequenceEqual(pair.Second.Key.Span) && RecordFollower.HaveEqualValues(pair.First, pair.Second));
 
     private static void Write(Records records, Stream input)
     {

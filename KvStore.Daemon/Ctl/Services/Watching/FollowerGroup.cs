@@ -1,26 +1,40 @@
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
 
 /// <summary>The watches on which a command depends. It notices the end of one even while the command runs.</summary>
 internal sealed class FollowerGroup : IAsyncDisposable
 {
+    /// <summary>The caller looks at all records after each update, so a flood of rewrites is thinned out.</summary>
+    private static readonly TimeSpan s_rewritePause = TimeSpan.FromMilliseconds(200);
+
+    private readonly IReadOnlyList<RecordFollower> _followers;
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
     private readonly CancellationTokenSource _failed = new();
     private readonly CancellationToken _interrupted;
     private readonly Task _forwarding;
     private ExceptionDispatchInfo? _failure;
     private int _withoutCopy;
+    private bool _hasSettled;
+
+    /// <summary>How many changes of keys or values <see cref="Copies"/> include.</summary>
+    private long _changeCount;
 
     /// <param name="followers">The group disposes them.</param>
     public FollowerGroup(IReadOnlyList<RecordFollower> followers, CancellationToken interrupted)
     {
-        (Followers, _withoutCopy, _interrupted) = (followers, followers.Count, interrupted);
-        _forwarding = Task.WhenAll(followers.Select(ForwardAsync));
+        (_followers, _withoutCopy, _interrupted) = (followers, followers.Count, interrupted);
+        _forwarding = Task.WhenAll(followers.Select(ForwardAsync).Concat(followers.Select(ForwardOthersAsync)));
     }
 
-    public IReadOnlyList<RecordFollower> Followers { get; }
+    /// <summary>
+    /// The records of each watch, or none. Only <see cref="AwaitUpdateAsync"/> and <see cref="Refresh"/> change them.
+    /// </summary>
+    public IReadOnlyList<WatchUpdate> Copies { get; private set; } = [];
+
+    public bool HasEnded => Failure is not null || _interrupted.IsCancellationRequested;
 
     /// <summary>Is cancelled when a watch has ended with an error. The command must then stop.</summary>
     public CancellationToken Failed => _failed.Token;
@@ -28,13 +42,18 @@ internal sealed class FollowerGroup : IAsyncDisposable
     /// <summary>The error with which a watch has ended, or null.</summary>
     public Exception? Failure => Volatile.Read(ref _failure)?.SourceException;
 
-    /// <summary>Waits for the first copy of all, then for each settled change, or until it is cancelled.</summary>
+    /// <summary>
+    /// Waits for the first copy of all, and then for a settled change. New revisions and staleness count, too, unless
+    /// a change is still settling.
+    /// </summary>
     /// <returns>False if it was cancelled, a watch has ended, or kvctl was interrupted.</returns>
-    public async Task<bool> AwaitChangeAsync(CancellationToken cancellation)
+    public async Task<bool> AwaitUpdateAsync(CancellationToken cancellation)
     {
         try
         {
-            return await _changes.Reader.WaitToReadAsync(cancellation) && _changes.Reader.TryRead(out _);
+            while (await _changes.Reader.WaitToReadAsync(cancellation) && _changes.Reader.TryRead(out _))
+                if (TakeCopies(takesChanges: Interlocked.Exchange(ref _hasSettled, false))) return true;
+            return false;
         }
         catch (OperationCanceledException)
         {
@@ -42,19 +61,41 @@ internal sealed class FollowerGroup : IAsyncDisposable
         }
     }
 
+    /// <summary>Takes the latest records, even if they have not settled.</summary>
+    public void Refresh() => TakeCopies(takesChanges: true);
+
     /// <summary>Throws the error with which a watch has ended, if one has.</summary>
     public void ThrowIfFailed() => Volatile.Read(ref _failure)?.Throw();
 
     public void ShowProgress(string progress)
     {
-        foreach (var follower in Followers) follower.ShowProgress(progress);
+        foreach (var follower in _followers) follower.ShowProgress(progress);
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var follower in Followers) await follower.DisposeAsync();
+        foreach (var follower in _followers) await follower.DisposeAsync();
         await _forwarding;
         _failed.Dispose();
+    }
+
+    private bool TakeCopies(bool takesChanges)
+    {
+        if (Volatile.Read(ref _withoutCopy) > 0) return false;
+        var latest = _followers.Select(follower => follower.Latest).ToList();
+        var changeCount = latest.Sum(each => each.Changes);
+        if (!takesChanges && changeCount != _changeCount) return false;
+        (Copies, _changeCount) = (latest.ConvertAll(each => each.Copy), changeCount);
+        return true;
+    }
+
+    private async Task ForwardOthersAsync(RecordFollower follower)
+    {
+        await foreach (var _ in follower.OtherUpdates.ReadAllAsync())
+        {
+            _changes.Writer.TryWrite(true);
+            await Task.Delay(s_rewritePause, Failed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private async Task ForwardAsync(RecordFollower follower)
@@ -62,7 +103,11 @@ internal sealed class FollowerGroup : IAsyncDisposable
         try
         {
             for (var isFirst = true; await follower.AwaitChangeAsync(Timeout.InfiniteTimeSpan); isFirst = false)
-                if (Interlocked.Add(ref _withoutCopy, isFirst ? -1 : 0) == 0) _changes.Writer.TryWrite(true);
+            {
+                if (Interlocked.Add(ref _withoutCopy, isFirst ? -1 : 0) > 0) continue;
+                Volatile.Write(ref _hasSettled, true);
+                _changes.Writer.TryWrite(true);
+            }
         }
         catch (Exception failure)
         {

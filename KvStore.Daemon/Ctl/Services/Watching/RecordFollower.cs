@@ -4,6 +4,7 @@ using System.Threading.Channels;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
@@ -22,38 +23,48 @@ internal sealed class RecordFollower : IAsyncDisposable
     /// <summary>Holds a signal while keys or values have changed. It is completed with the failure that ends the watch.</summary>
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
 
+    private readonly Channel<bool> _otherUpdates = Channel.CreateBounded<bool>(1);
     private readonly Lock _gate = new();
     private readonly TimeSpan _settle;
-    private readonly bool _hasFallback;
+    private readonly FallbackFile? _fallback;
     private readonly ServiceStatus _status;
     private readonly CtlContext _context;
     private readonly CancellationTokenSource _stop;
     private readonly Task _following;
 
     private volatile WatchUpdate? _latest;
+    private long _changeCount;
     private bool _hasFirstCopy;
 
     /// <summary>The state of the command, which the status shows unless the watch is stale.</summary>
     private string _progress = "";
 
     /// <param name="settle">How long the records must stay unchanged: the value of <see cref="SettleOption"/>.</param>
-    /// <param name="hasFallback">
-    /// If so, a retired cluster key is an outage. The end of an outage counts as a change, so that the caller can save.
-    /// </param>
+    /// <param name="fallback">With one, a retired cluster key and the refusal of a new cluster are outages.</param>
     public RecordFollower(
         byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, CtlContext context,
-        bool hasFallback = false)
+        FallbackFile? fallback = null)
     {
-        _hasFallback = hasFallback;
+        _fallback = fallback;
         (_settle, _status, _context) = (settle ?? TimeSpan.FromMilliseconds(UsualSettleMs), status, context);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
         _following = FollowAsync(prefix, options, _stop.Token);
     }
 
-    /// <summary>The latest copy. There is one once <see cref="AwaitChangeAsync"/> has returned true.</summary>
-    public IReadOnlyDictionary<ReadOnlyMemory<byte>, ScanRecord> Records => _latest!.Records;
+    /// <summary>
+    /// The latest copy, and how often keys or values have changed until then. There is one once
+    /// <see cref="AwaitChangeAsync"/> has returned true.
+    /// </summary>
+    public (WatchUpdate Copy, long Changes) Latest
+    {
+        get
+        {
+            lock (_gate) return (_latest!, _changeCount);
+        }
+    }
 
-    public bool IsStale => _latest is not { IsStale: false };
+    /// <summary>Signals the updates that change only revisions, or whether the watch is stale.</summary>
+    public ChannelReader<bool> OtherUpdates => _otherUpdates.Reader;
 
     /// <param name="action">What follows a change.</param>
     public static Option<TimeSpan?> SettleOption(string action) => Parameters.Word<TimeSpan?>(
@@ -69,6 +80,10 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     /// <summary>A new revision, expiry or lease alone is no change.</summary>
     public static bool HaveEqualValues(ScanRecord? a, ScanRecord? b) => a is { } first && b is { } second && first.Value.Span.SequenceEqual(second.Value.Span);
+
+    /// <summary>Whether two lists in key order have the same keys and values.</summary>
+    public static bool HaveEqualValues(IEnumerable<ScanRecord> a, IEnumerable<ScanRecord> b) => a.SequenceEqual(
+        b, EqualityComparer<ScanRecord>.Create((x, y) => x.Key.Span.SequenceEqual(y.Key.Span) && HaveEqualValues(x, y)));
 
     /// <summary>Waits for the first copy, or for a change and then until the records have settled. Returns false if none comes in time.</summary>
     /// <exception cref="KvException">The watch has ended.</exception>
@@ -124,12 +139,15 @@ internal sealed class RecordFollower : IAsyncDisposable
                 try
                 {
                     await using var client = await _context.Until(stop).ConnectToAllAsync();
-                    await foreach (var update in client.WatchAsync(prefix, options, stop)) Take(update);
+                    await foreach (var update in client.WatchAsync(prefix, options with { After = _latest }, stop))
+                        Take(update);
                 }
-                catch (KvException failure) when (_hasFallback && (failure.HasOtherKey || ServiceStatus.IsOutage(failure)))
+                catch (KvException failure) when (_fallback is not null)
                 {
-                    var reason = ServiceStatus.Text(failure);
-                    if (_latest is { } last) Take(new WatchUpdate { Events = [], Records = last.Records, StaleReason = reason });
+                    var cause = await _fallback.OutageBehindAsync(failure, stop) ?? failure;
+                    if (!cause.HasOtherKey && !ServiceStatus.IsOutage(cause)) throw;
+                    var reason = ServiceStatus.Text(cause);
+                    if (_latest is { } last) Take(last.AsStale(reason));
                     else _status.Say($"waiting for the cluster: {reason}");
                     await Task.Delay(s_connectPause, stop);
                 }
@@ -143,20 +161,22 @@ internal sealed class RecordFollower : IAsyncDisposable
         catch (Exception failure)
         {
             _changes.Writer.Complete(failure);
+            _otherUpdates.Writer.Complete();
         }
     }
 
     private void Take(WatchUpdate update)
     {
         var before = _latest;
-        _latest = update;
+        var isChange = before is null || update.Events.Any(change => !HaveEqualValues(change.Previous, change.Record));
+        lock (_gate) (_latest, _changeCount) = (update, _changeCount + (isChange ? 1 : 0));
         if (update.StaleReason != before?.StaleReason)
         {
             _context.Say(update.IsStale ? $"kvctl: the watch is stale: {update.StaleReason}" : "kvctl: the watch is current again");
             ShowProgress(null);
         }
 
-        var isNew = before is null || (_hasFallback && before.IsStale && !update.IsStale);
-        if (isNew || update.Events.Any(change => !HaveEqualValues(change.Previous, change.Record))) _changes.Writer.TryWrite(true);
+        if (isChange) _changes.Writer.TryWrite(true);
+        else if (update.Events.Count > 0 || update.IsStale != before!.IsStale) _otherUpdates.Writer.TryWrite(true);
     }
 }

@@ -24,7 +24,7 @@ public sealed class ServiceCommandLineTests
     [TestCase("exec --env a/ --allow LD_* -- true", 2, "'LD_*' is not the name of one variable")]
     [TestCase("exec --env a/ --settle 1s -- true", 2, "--settle works only with --restart-on-change")]
     [TestCase("exec --env a/ --fallback f --trial 1s -- true", 2, "--trial works only with --restart-on-change")]
-    [TestCase("exec --env a/ --restart-on-change --trial 1s -- true", 2, "--trial works only with --fallback")]
+    [TestCase("exec --env a/ --restart-on-change --trial 1s --wait 0 -- true", 8, "unreachable")]
     [TestCase("exec --env a/ --fallback f --consistency strong -- true", 2, "remove --consistency strong")]
     [TestCase("exec --env a/ --fallback f/ -- true", 2, "--fallback needs the path of a file")]
     [TestCase("exec --env a/ --fallback /nonexistent/f --wait 0 -- true", 8, "unreachable")]

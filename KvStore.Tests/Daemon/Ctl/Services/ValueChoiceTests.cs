@@ -12,19 +12,20 @@ internal sealed class ValueChoiceTests
     [TestCase(null, "a start crash", "run a, exit")]
     [TestCase(null, "a? start pass", "run a")]
     [TestCase(null, "a? start pass a", "run a, save a")]
-    [TestCase(null, "a start pass a", "run a, save a, save a")]
-    [TestCase(null, "a start pass b start crash start pass", "run a, save a, run b, run a!")]
+    [TestCase(null, "a start pass a", "run a, save a")]
+    [TestCase(null, "a start pass b reject start pass", "run a, save a, run a!")]
     [TestCase("a", "a start crash", "run a, exit")]
-    [TestCase("a", "b start crash start crash", "run b, run a!, exit")]
-    [TestCase("a", "b start crash start pass b none b start", "run b, run a!, run a!")]
-    [TestCase("a", "b start crash start c start pass", "run b, run a!, run c, save c")]
-    [TestCase("a", "b start crash start a b start", "run b, run a!, run b")]
-    [TestCase("a", "b start c start crash start", "run b, run c, run a!")]
+    [TestCase("a", "b start crash start crash start crash start crash", "run b, run b, run b, run a!, exit")]
+    [TestCase("a", "b start crash start pass", "run b, run b, save b")]
+    [TestCase("a", "b reject start pass b none b start", "run a!, run a!")]
+    [TestCase("a", "b reject start c start pass", "run a!, run c, save c")]
+    [TestCase("a", "b reject start a b start", "run a!, run b")]
+    [TestCase("a", "b start crash start crash c start crash start", "run b, run b, run c, run c")]
     [TestCase("a", "b start c crash start", "run b, run c")]
     [TestCase("a", "b start c pass", "run b")]
     [TestCase("a", "b start pass crash", "run b, save b, exit")]
     [TestCase("a", "b? start pass crash", "run b, exit")]
-    [TestCase("a", "b? start killed start", "run b, run a!")]
+    [TestCase("a", "b? start killed start", "run b, run b")]
     [TestCase("a", "b start done", "run b, exit")]
     [TestCase("a", "b start terminated", "run b, exit")]
     [TestCase("a", "b none start", "run b")]
@@ -33,19 +34,44 @@ internal sealed class ValueChoiceTests
     [TestCase("a", "none start pass a", "run a!, save a")]
     public void Inputs_lead_to_work(string? saved, string inputs, string expected)
     {
-        var choice = new ValueChoice(saved is null ? null : ValuesOf(saved));
+        var choice = new ValueChoice(TimeSpan.Zero, new Random(1));
+        if (saved is not null) choice.OnLoaded(ValuesOf(saved));
         var work = new List<string>();
         foreach (var input in inputs.Split(' '))
         {
-            if (input == "start") work.Add($"run {choice.Start().Variables[0].Value}{(choice.Reason is null ? "" : "!")}");
-            else if (input == "pass") choice.OnTrialPassed();
+            if (input == "start") work.Add($"run {Start(choice)}{(choice.Reason is null ? "" : "!")}");
+            else if (input == "pass") choice.Advance(TimeSpan.Zero);
+            else if (input == "reject") Reject(choice);
             else if (input == "none") choice.OnNoValues("outage");
-            else if (ExitOf(input) is not { } exit) choice.OnValues(ValuesOf(input));
-            else if (!choice.OnExit(exit)) work.Add("exit");
+            else if (ExitOf(input) is not { } exit) Offer(choice, ValuesOf(input));
+            else if (!choice.OnExit(exit, TimeSpan.Zero)) work.Add("exit");
             if (choice.TakeSave() is { } good) work.Add($"save {good.Variables[0].Value}");
         }
 
         string.Join(", ", work).ShouldBe(expected);
+    }
+
+    private static string Start(ValueChoice choice)
+    {
+        if (choice.IsPausing) choice.Advance(TimeSpan.MaxValue);
+        var values = choice.Start();
+        choice.OnRunning(TimeSpan.Zero);
+        return values.Variables[0].Value;
+    }
+
+    private static void Reject(ValueChoice choice)
+    {
+        for (var attempt = 0; attempt < 3; attempt++)
+        {
+            _ = Start(choice);
+            choice.OnExit(new ChildExit(3), TimeSpan.Zero).ShouldBeTrue();
+        }
+    }
+
+    private static void Offer(ValueChoice choice, ValueSet values)
+    {
+        _ = choice.OnReading(new Reading(values.Records, values.IsStale, ClusterId: 1));
+        choice.OnValues(values);
     }
 
     private static ValueSet ValuesOf(string input) => new([], [("NAME", input[..1])], IsStale: input.EndsWith('?'));

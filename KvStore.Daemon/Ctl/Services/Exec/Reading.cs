@@ -1,0 +1,11 @@
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Services.Exec;
+
+/// <summary>What a scan or the watches have found under each prefix.</summary>
+/// <param name="ClusterId">0 if it is not known.</param>
+internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 ClusterId)
+{
+    /// <summary>Whether a restore may still fill the prefixes that are empty.</summary>
+    public bool MayBeRestoring { get; init; }
+}

@@ -1,0 +1,47 @@
+using KvStore.Daemon.Ctl.Services.Watching;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Services.Exec;
+
+/// <summary>One version of a command's configuration.</summary>
+/// <param name="Records">Those of each prefix, as they are stored.</param>
+/// <param name="Variables">What they have become. They may hold the clear text of secrets.</param>
+/// <param name="IsStale">Whether the cluster may have had other records.</param>
+internal sealed record ValueSet(
+    ScanRecord[][] Records, IReadOnlyList<(string Name, string Value)> Variables, bool IsStale = false)
+{
+    /// <summary>A prefix that is empty in the cluster, and has its old records here. Null if there is none.</summary>
+    public string? KeptPrefix { get; init; }
+
+    public bool HasVariablesOf(ValueSet? other) => other is not null && Variables.SequenceEqual(other.Variables);
+
+    /// <summary>Revisions do not count.</summary>
+    public bool HasRecordsOf(ValueSet other) =>
+        Records.Zip(other.Records).All(part => RecordFollower.HaveEqualValues(part.First, part.Second));
+
+    public string NamesChangedSince(ValueSet before)
+    {
+        var changed = Variables.Except(before.Variables).Concat(before.Variables.Except(Variables));
+        return EscapedText.Shortened(string.Join(", ", changed.Select(variable => variable.Name).Distinct()));
+    }
+
+    /// <summary>Returns those of other records that are missing here, or have another value.</summary>
+    public IEnumerable<ScanRecord> ChangesIn(ScanRecord[][] records)
+    {
+        var own = ByKey();
+        return records.SelectMany(part => part)
+            .Where(record => !own[record.Key].Any(old => RecordFollower.HaveEqualValues(old, record)));
+    }
+
+    /// <summary>Whether one of these records is a later write of a key that is here.</summary>
+    public bool IsRewrittenBy(IEnumerable<ScanRecord> records)
+    {
+        var own = ByKey();
+        return records.Any(record => own[record.Key].Any(old => old.Revision != record.Revision));
+    }
+
+    private ILookup<ReadOnlyMemory<byte>, ScanRecord> ByKey() =>
+        Records.SelectMany(part => part).ToLookup(record => record.Key, KeyComparer.Instance);
+}

@@ -1,0 +1,110 @@
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Exec;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Services.Model;
+
+/// <summary>Drives a supply as <see cref="Restarter"/> does, and checks when its program starts and stops.</summary>
+internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
+{
+    private readonly ValueChoice _choice = supply.Choice;
+    private TimeSpan _startedAt;
+    private bool _isStopping;
+    private bool _hasWatch;
+
+    /// <summary>Whether host/ has been empty beside keys in env/ since the first current read. Null before it.</summary>
+    private bool? _lacksOverrides;
+
+    /// <summary>The failures with the present values of the cluster. Null if a kept prefix hides which count.</summary>
+    private int? _failures = 0;
+    private TimeSpan _failedAt;
+    private string? _values;
+    private bool _isRewritten;
+
+    public ValueSupply Supply => supply;
+
+    /// <summary>The variables of the program, while it runs.</summary>
+    public string? Running { get; private set; }
+
+    public bool HasPassedTrial => Running is not null && !_isStopping && world.Now - _startedAt >= ServiceWorld.Trial;
+
+    /// <summary>Whether the rules demand exactly the cluster's values, unless those are rejected.</summary>
+    public bool FollowsCluster =>
+        world.IsUsable && world.HasKeys("env/") && (world.HasKeys("host/") || _lacksOverrides == true);
+
+    public void OnUpdate()
+    {
+        _hasWatch |= world.IsUp;
+        if (world is { IsUp: true, IsRestoring: false }) _lacksOverrides ??= world.HasKeys("env/");
+        if (_lacksOverrides is not null && world.HasKeys("host/")) _lacksOverrides = false;
+        if (!FollowsCluster) (_failures, _values) = (null, null);
+        else if (_values is not null && _values != world.Values) (_failures, _isRewritten) = (0, false);
+        if (FollowsCluster) _values = world.Values;
+        if (_hasWatch) world.Offer(supply);
+    }
+
+    public void OnWrite(string key, string value)
+    {
+        var saved = _choice.Saved?.Records.SelectMany(part => part) ?? [];
+        _isRewritten |= _failures >= 3 && !saved.Any(record => record.KeyText == key && record.ValueText == value);
+    }
+
+    /// <summary>Lets kvctl act. A stop lasts until the next call.</summary>
+    public void Step()
+    {
+        if (_isStopping) End();
+        Publish();
+        if (Running is null && !_choice.IsPausing) Start();
+        if (Running is null)
+        {
+            (world.Now - _failedAt).ShouldBeLessThan(TimeSpan.FromSeconds(3), "a pause");
+        }
+        else if (Running != ServiceWorld.TextOf(_choice.Wanted!.Variables))
+        {
+            _isStopping = true;
+            _choice.OnStopping();
+            Publish();
+        }
+        else if (_failures is { } failures && (failures < 3 || (_isRewritten && HasWaitedFor(failures))))
+        {
+            Running.ShouldBe(world.Values, $"after {failures} failures");
+        }
+    }
+
+    /// <returns>Whether kvctl continues.</returns>
+    public bool Crash()
+    {
+        if (Running is null || _isStopping) return true;
+        var hasOthers = _choice.Saved is { } saved && ServiceWorld.TextOf(saved.Variables) != Running;
+        _choice.OnStopping();
+        var continues = _choice.OnExit(new ChildExit(1), world.Now);
+        continues.ShouldBe(hasOthers && !HasPassedTrial);
+        (_failures, _failedAt, _isRewritten) = (_failures + 1, world.Now, false);
+        if (_failures == 3) world.Count("rejections");
+        End();
+        if (continues) Step();
+        return continues;
+    }
+
+    private bool HasWaitedFor(int failures) => world.Now - _failedAt >= TimeSpan.FromSeconds(5 << (failures - 3));
+
+    private void End()
+    {
+        (Running, _isStopping) = (null, false);
+        if (_hasWatch) world.Offer(supply);
+    }
+
+    private void Start()
+    {
+        var values = ServiceWorld.TextOf(_choice.Start().Variables);
+        Publish();
+        (Running, _startedAt) = (values, world.Now);
+        _choice.OnRunning(world.Now);
+        if (_failures is not (int failures and > 0) || values != world.Values) return;
+        world.Count(failures < 3 ? "second attempts" : "attempts after a rewrite");
+        (world.Now - _failedAt).ShouldBeGreaterThanOrEqualTo(TimeSpan.FromSeconds(1), "a pause");
+        if (failures >= 3) (_isRewritten && HasWaitedFor(failures)).ShouldBeTrue("rejected values need a rewrite");
+    }
+
+    private void Publish() => world.Publish(supply);
+}
