@@ -34,6 +34,9 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <summary>Whether it is meant to run in a systemd unit. An interruption then ends it with <see cref="ExitCode.ByInterruption"/>.</summary>
     public virtual bool IsService => false;
 
+    /// <summary>Whether the command looks for the program after `--` itself, to report that it is missing.</summary>
+    public virtual bool FindsProgramItself => false;
+
     /// <summary>Whether it moves so much data that one thread for all sockets could limit it.</summary>
     public virtual bool NeedsThroughput => false;
 

@@ -67,7 +67,8 @@ internal static class CtlMain
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
             var origin = settings.IsProgram && command.ServesPrograms ? WriteOrigin.Program : command.OriginOf(parse);
-            settings = settings with { Child = child?.Checked(streams.Environment), WriteOrigin = origin };
+            if (!command.FindsProgramItself) child = child?.Checked(streams.Environment);
+            settings = settings with { Child = child, WriteOrigin = origin };
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);

@@ -193,7 +193,8 @@ internal sealed class FallbackFile(
     private void Write()
     {
         var hadProblem = Problem is not null;
-        Problem = Attempt("write", "give it a writable folder with free space, such as a unit's CacheDirectory=", WriteTo);
+        Problem = Attempt(
+            "write", "give it a writable folder with free space, such as a unit's CacheDirectory=", WriteTo);
         _writtenAt = Clock.GetTimestamp();
         if (Problem is null) (_unwritten, _lastWarning) = (null, null);
         Warn(Problem ?? (hadProblem ? $"the fallback file '{path}' can be written again" : null));

@@ -36,7 +36,8 @@ internal static class RefusalCheck
                 using var client = await KvClient.ConnectAsync(options, decided.Token).ConfigureAwait(false);
                 foreach (var prefix in prefixes)
                 {
-                    var scan = new ScanRequest { Consistency = ReadConsistency.Nearest, Prefix = prefix, LimitRecords = 1 };
+                    var scan =
+                        new ScanRequest { Consistency = ReadConsistency.Nearest, Prefix = prefix, LimitRecords = 1 };
                     await client.ScanPageAsync(scan, cancellation: decided.Token).ConfigureAwait(false);
                 }
 

@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using Microsoft.Extensions.Configuration;
 
 namespace KvStore.Protocol.Hosting;
@@ -10,6 +11,9 @@ namespace KvStore.Protocol.Hosting;
 internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, KvClientOptions options) : ConfigurationProvider, IDisposable
 {
     private const int MaxNamedKeys = 10;
+
+    /// <summary>The entry of <see cref="Exception.Data"/> with the changed keys of a failed validation.</summary>
+    private const string ChangedNames = "changed";
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
 
@@ -20,7 +24,9 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         ? new(path, options, [Encoding.UTF8.GetBytes(source.Prefix)], source.OnProblem)
         : null;
 
-    private Task? _following;
+    /// <summary>Null before <see cref="Load"/>.</summary>
+    private SettingsReporter? _reporter;
+
     private string? _problem;
 
     /// <summary>Whether <see cref="RepeatSaveAsync"/> runs.</summary>
@@ -43,8 +49,14 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     /// <summary>Waits for the first attempt to load. Later calls have nothing to do, because the watch keeps the settings current.</summary>
     public override void Load()
     {
-        if (_following is null) _fallback?.Load();
-        _following ??= Task.Run(FollowAsync);
+        if (_reporter is null)
+        {
+            _fallback?.Load();
+            _reporter = new SettingsReporter(_client, source.Prefix, _fallback);
+            _reporter.Start();
+            _ = Task.Run(FollowAsync);
+        }
+
         _firstAttempt.Task.GetAwaiter().GetResult();
     }
 
@@ -52,6 +64,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     {
         _stopping.Cancel();
         _firstAttempt.TrySetCanceled();
+        _reporter?.End(ServiceState.Stopped);
         _client.Dispose();
     }
 
@@ -59,6 +72,9 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
 
     /// <summary>Consul keeps an empty record for each folder.</summary>
     private static bool IsFolder(ScanRecord record) => record.Value.IsEmpty && record.Key.Span.EndsWith("/"u8);
+
+    private static bool ChangesValue(WatchEvent change) =>
+        change is not { Previous: { } before, Record: { } after } || !before.Value.Span.SequenceEqual(after.Value.Span);
 
     private async Task FollowAsync()
     {
@@ -115,6 +131,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         while (!_stopping.IsCancellationRequested)
         {
             file.RetryIfDue();
+            _reporter!.Refresh();
             await Task.Delay(s_retryPause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -154,6 +171,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         var watch = new WatchOptions { After = _lastUpdate };
         await foreach (var update in _client.WatchAsync(source.Prefix, watch, _stopping.Token).ConfigureAwait(false))
         {
+            var digest = RecordDigest.Of(update.Records.Values);
+            if (update.Events.Any(ChangesValue)) _reporter!.Report(ServiceState.Trial, digest);
             if (isFirst || update.Events.Count > 0) _refusal = Apply(update.Records.Values);
             var hadCopy = _fallback?.Copy is not null;
             var usesCopy = _refusal is FormatException && TryStartWithCopy();
@@ -164,20 +183,35 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
                 source.OnProblem($"no key of kvd begins with '{source.Prefix}', so it provides no settings yet");
             isFirst = false;
             Save(update);
+            var (state, reason) = StandingOf(update);
+            _reporter!.Report(state, digest, reason);
             Report(usesCopy ? null : _refusal, _refusal?.Message ?? update.StaleReason);
         }
     }
+
+    /// <summary>The reason names only settings, because the application's message may quote a value.</summary>
+    private (ServiceState State, string Reason) StandingOf(WatchUpdate update)
+    {
+        if (_refusal is null) return (ServiceState.Current, "");
+        if (_refusal is AggregateException) return (ServiceState.Rejected, "the program has failed to reload");
+        if (KeepsSettings(update.Records.Values))
+            return (ServiceState.Behind, $"no key is left under '{source.Prefix}'");
+        var changed = _refusal.Data[ChangedNames] is string { Length: > 0 } names ? $"; changed: {names}" : "";
+        return (ServiceState.Rejected, $"the settings are not valid{changed}");
+    }
+
+    /// <summary>To replace a configuration, users delete it and then import the new one.</summary>
+    private bool KeepsSettings(IEnumerable<ScanRecord> records) =>
+        records.All(IsFolder) && _fallback?.Copy is { } copy && !copy.Records[0].All(IsFolder);
 
     /// <summary>Replaces all settings at once. Returns the failure, if there is one.</summary>
     private Exception? Apply(IEnumerable<ScanRecord> records)
     {
         try
         {
-            // To replace a configuration, users delete it and then import the new one.
-            var settings = SettingsOf(records);
-            if (settings.Count == 0 && _fallback?.Copy is { } copy && !copy.Records[0].All(IsFolder))
+            if (KeepsSettings(records))
                 return new FormatException("no key is left; if that is intended, delete the fallback file and restart");
-            Data = Validated(settings);
+            Data = Validated(SettingsOf(records));
             _copyInUse = null;
 
             // This runs the application's callbacks, such as the validation of options. Their exceptions must not end the watch.
@@ -208,7 +242,11 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
                 .OrderByDescending(name => refusal.Message.Contains(name, StringComparison.OrdinalIgnoreCase))
                 .Select(name => $"'{(KvBytes)(source.Prefix + name.Replace(':', '/'))}'").ToList();
             var keys = Data.Count == 0 ? "" : string.Join(", ", changed.Take(MaxNamedKeys)) + (changed.Count > MaxNamedKeys ? " and others" : "");
-            throw new FormatException($"validation has failed{(keys is "" ? "" : $" after a change of {keys}")}: {refusal.Message}", refusal);
+            var cause = keys is "" ? "" : $" after a change of {keys}";
+            throw new FormatException($"validation has failed{cause}: {refusal.Message}", refusal)
+            {
+                Data = { [ChangedNames] = keys },
+            };
         }
     }
 
@@ -232,8 +270,12 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         var problem = reason is null ? null : $"the settings in '{source.Prefix}' of kvd {state}: {reason}";
         var isNew = problem is not null && problem != _problem;
         _problem = problem;
-        if (failure is not null && !source.IsOptional && _firstAttempt.TrySetException(failure))
+        if (failure is not null && !source.IsOptional && !_firstAttempt.Task.IsCompleted)
         {
+            // The exception may end the process, so the report goes first.
+            _reporter!.End(ServiceState.Exited, "the first load has failed");
+            _firstAttempt.TrySetException(failure);
+
             // The caller of Load gets no configuration that it could dispose.
             Dispose();
             return;

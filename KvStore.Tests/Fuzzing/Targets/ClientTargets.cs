@@ -28,7 +28,8 @@ internal static class ClientTargets
             Name = "client-fallback-state",
             Covers = ["FallbackState.Decode"],
             Valid = random => new FallbackState(new((UInt128)random.NextInt64(), true), default, new(1, 2, 3)).Encode(),
-            Read = bytes => FallbackState.Decode(bytes.Span) is { } state ? Decoded.Of(state.Encode()) : Decoded.Refused,
+            Read = bytes =>
+                FallbackState.Decode(bytes.Span) is { } state ? Decoded.Of(state.Encode()) : Decoded.Refused,
             Checksums = EndWithChecksum,
             RoundTrips = true,
             BytesPerByte = 100,

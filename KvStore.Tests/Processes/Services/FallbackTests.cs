@@ -163,7 +163,7 @@ internal sealed class FallbackTests
     [Slow]
     public void The_refusal_of_a_new_cluster_is_an_outage_until_its_restore()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Static);
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         Use(cluster);
         cluster.Done("snapshot", "save", cluster.PathOf("backup"));
         Put("A", "2");
@@ -172,7 +172,8 @@ internal sealed class FallbackTests
         cluster.Destroy();
         cluster.Start().Done("token", "create", "grafana", "--role", "monitor");
         service.Prints("a new cluster answers, and refuses the token");
-        Eventually.Holds(() => ProblemOf(running), problem => problem.Contains("refuses the token", StringComparison.Ordinal));
+        Eventually.Holds(
+            () => ProblemOf(running), problem => problem.Contains("refuses the token", StringComparison.Ordinal));
         using (var started = Configure()) (Exec().Out, started["A"], Saved).ShouldBe(("2\n", "2", "2"));
 
         cluster.Done("snapshot", "restore", cluster.PathOf("backup"));

@@ -22,6 +22,9 @@ internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpir
     /// </summary>
     public int OwnCode => Signal is ProcessSyscalls.SigHup or ProcessSyscalls.SigInt or ProcessSyscalls.SigTerm ? ExitCode.BySignal(Signal) : Code;
 
+    /// <summary>For the table of `kvctl services`.</summary>
+    public string Brief => Signal == 0 ? $"exited with {Code}" : ToString();
+
     public static ChildExit OfWaitStatus(int status) => (status & 0x7F) is var signal and not 0 ? new(128 + signal, signal) : new((status >> 8) & 0xFF);
 
     public override string ToString() => Signal == 0 ? $"exited with status {Code}" : $"was ended by signal {Signal}";

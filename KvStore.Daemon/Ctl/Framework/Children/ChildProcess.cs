@@ -221,7 +221,8 @@ internal static class ChildProcess
         }
     }
 
-    private static GuardMessage AwaitReport(GuardChannel channel, int guard, ChildOptions options, Suspension? suspension)
+    private static GuardMessage AwaitReport(
+        GuardChannel channel, int guard, ChildOptions options, Suspension? suspension)
     {
         GuardMessage report;
         while (true)

@@ -7,6 +7,7 @@ using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
@@ -41,11 +42,13 @@ internal sealed class ExecCommand : CtlCommand
 
     public override bool IsService => true;
 
+    public override bool FindsProgramItself => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         if (parse.GetValue(_prefixes) is not [_, ..] prefixes)
             throw new UsageException("--env is missing: give the prefix of the keys, such as {shop}/env/");
-        var command = context.Settings.Child ?? throw new UsageException("'exec' needs -- CMD: the command to run");
+        if (context.Settings.Child is null) throw new UsageException("'exec' needs -- CMD: the command to run");
         var (allowed, restarts) = (parse.GetValue(_allowed) ?? [], parse.GetValue(_restart));
         if (allowed.FirstOrDefault(name => !EnvironmentSyntax.IsName(name)) is { } wrong)
             throw new UsageException($"--allow: '{wrong}' is not the name of one variable");
@@ -54,22 +57,35 @@ internal sealed class ExecCommand : CtlCommand
                 throw new UsageException($"{option.Name} works only with {_restart.Name}");
 
         if (prefixes.Contains("")) context.Say("kvctl: --env is empty, so it covers all keys");
-        var environment =
-            new CommandEnvironment([.. prefixes.Select(RawArguments.ToBytes)], allowed, parse.GetValue(_mapNames))
-            {
-                Identity = AgeIdentity.Of(parse.GetValue(_identity)),
-                Warn = doubt => context.Say($"kvctl: {doubt}"),
-            };
+        byte[][] keys = [.. prefixes.Select(RawArguments.ToBytes)];
+        if (!restarts) return await RunProgramAsync(parse, keys, reporter: null, context);
+        ServiceSource[] sources = [.. keys.Select(prefix => new ServiceSource(prefix))];
+        return await ReportedRun.RunAsync(
+            sources, context, reporter => RunProgramAsync(parse, keys, reporter, context));
+    }
+
+    /// <param name="reporter">Null without --restart-on-change.</param>
+    private async Task<int> RunProgramAsync(
+        ParseResult parse, byte[][] prefixes, ServiceReporter? reporter, CtlContext context)
+    {
+        var command = context.Settings.Child!.Checked(context.Streams.Environment);
+        var environment = new CommandEnvironment(prefixes, parse.GetValue(_allowed) ?? [], parse.GetValue(_mapNames))
+        {
+            Identity = AgeIdentity.Of(parse.GetValue(_identity)),
+            Warn = context.Warn,
+        };
         var file = FallbackOf(parse, environment, context);
         using var status = new ServiceStatus(context);
 
         // Without restarts, kvctl will not be there to see the end of a trial.
-        var choice = new ValueChoice(restarts ? parse.GetValue(_trial) ?? s_usualTrial : TimeSpan.Zero, Random.Shared);
+        var trial = reporter is null ? TimeSpan.Zero : parse.GetValue(_trial) ?? s_usualTrial;
+        var choice = new ValueChoice(trial, Random.Shared);
         var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
         try
         {
-            if (restarts) return (await SuperviseAsync(parse, supply, status, context)).OwnCode;
+            reporter?.Report(ServiceState.Behind, [.. prefixes.Select(_ => RecordDigest.Unknown)], "it is starting");
             await OfferFirstValuesAsync(parse, supply, status, context);
+            if (reporter is not null) return await SuperviseAsync(parse, command, supply, status, reporter, context);
         }
         finally
         {
@@ -91,7 +107,7 @@ internal sealed class ExecCommand : CtlCommand
         try
         {
             return supply.Choice.Saved is null
-                ? await FirstRead.FetchAsync(environment, context.Settings.Read, asksTopology: file is not null, context)
+                ? await FirstRead.FetchAsync(environment, context.Settings.Read, file is not null, context)
                 : await FirstRead.FetchBrieflyAsync(environment, context);
         }
         catch (KvException failure) when (file is not null)
@@ -101,15 +117,18 @@ internal sealed class ExecCommand : CtlCommand
         }
     }
 
-    private async Task<ChildExit> SuperviseAsync(
-        ParseResult parse, ValueSupply supply, ServiceStatus status, CtlContext context)
+    private async Task<int> SuperviseAsync(
+        ParseResult parse, ChildCommand command, ValueSupply supply, ServiceStatus status, ServiceReporter reporter,
+        CtlContext context)
     {
-        await OfferFirstValuesAsync(parse, supply, status, context);
         var followers = supply.Environment.Prefixes.Select(prefix =>
             new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, supply.Fallback));
         await using var watches = new FollowerGroup([.. followers], context.Interrupted);
-        var restarter = new Restarter(context.Settings.Child!, supply, watches, context);
-        return await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
+        var restarter = new Restarter(command, supply, watches, reporter, context);
+        var exit = await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
+        if (exit.IsFailure && !context.Interrupted.IsCancellationRequested)
+            await reporter.EndAsync(ServiceState.Exited, supply.Choice.Describe(exit));
+        return exit.OwnCode;
     }
 
     private FallbackFile? FallbackOf(ParseResult parse, CommandEnvironment environment, CtlContext context)

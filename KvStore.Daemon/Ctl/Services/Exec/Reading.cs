@@ -1,4 +1,5 @@
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
@@ -8,4 +9,9 @@ internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 Clu
 {
     /// <summary>Whether a restore may still fill the prefixes that are empty.</summary>
     public bool MayBeRestoring { get; init; }
+
+    /// <summary>Whether these are all records of the prefixes, as a watch has them. A scan leaves some out.</summary>
+    public bool IsWatched { get; init; }
+
+    public RecordDigest[]? Digests() => IsWatched ? [.. Records.Select(RecordDigest.Of)] : null;
 }

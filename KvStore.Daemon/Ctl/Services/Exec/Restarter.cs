@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
@@ -12,7 +13,8 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// Runs a command, and restarts it when its variables have changed. An outage, a refused record or an emptied prefix
 /// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
-internal sealed class Restarter(ChildCommand command, ValueSupply supply, FollowerGroup watches, CtlContext context)
+internal sealed class Restarter(
+    ChildCommand command, ValueSupply supply, FollowerGroup watches, ServiceReporter reporter, CtlContext context)
 {
     /// <summary>How often the status gets the copy's new age.</summary>
     private static readonly TimeSpan s_refreshPause = TimeSpan.FromMinutes(1);
@@ -60,6 +62,7 @@ internal sealed class Restarter(ChildCommand command, ValueSupply supply, Follow
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var values = _choice.Start();
         supply.Publish(_clock.Elapsed);
+        Report();
         var options = new ChildOptions
         {
             Variables = values.Variables,
@@ -88,6 +91,7 @@ internal sealed class Restarter(ChildCommand command, ValueSupply supply, Follow
         var running = $"running {_name}; variables: {HumanText.Count(current.Variables.Count)}";
         var isChanged = await FollowAsync(() => current.HasVariablesOf(_choice.Wanted), running, ended);
         _choice.OnStopping();
+        Report();
         if (isChanged)
         {
             Say($"restarting {_name}; changed: {_choice.Wanted!.NamesChangedSince(current)}");
@@ -110,6 +114,8 @@ internal sealed class Restarter(ChildCommand command, ValueSupply supply, Follow
         while (!cancellation.IsCancellationRequested && !watches.HasEnded)
         {
             supply.Publish(_clock.Elapsed);
+            if (cancellation.IsCancellationRequested) break;
+            Report();
             if (!holds()) return true;
             watches.ShowProgress(_problem ?? progress);
             using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -135,11 +141,12 @@ internal sealed class Restarter(ChildCommand command, ValueSupply supply, Follow
         try
         {
             var isStale = copies.Any(copy => copy.IsStale || copy.ClusterId != copies[0].ClusterId);
-            var reading = new Reading([.. copies.Select(copy => copy.Records.Values.ToArray())], isStale, copies[0].ClusterId);
+            var records = copies.Select(copy => copy.Records.Values.ToArray());
+            var reading = new Reading([.. records], isStale, copies[0].ClusterId) { IsWatched = true };
             if (_choice.IsStarting && !isStale)
             {
-                var found = supply.Selected(reading.Records);
-                var isWhole = await FirstRead.ConfirmsEmptyAsync(found, supply.Environment, context.Until(cancellation));
+                var isWhole = await FirstRead.ConfirmsEmptyAsync(
+                    supply.Selected(reading.Records), supply.Environment, context.Until(cancellation));
                 reading = reading with { MayBeRestoring = !isWhole };
             }
 
@@ -157,6 +164,13 @@ internal sealed class Restarter(ChildCommand command, ValueSupply supply, Follow
         }
 
         if (_problem is not null && _problem != before) Say(_problem);
+    }
+
+    private void Report()
+    {
+        var (state, digests, reason) = _choice.Standing();
+        digests ??= [.. supply.Environment.Prefixes.Select(_ => RecordDigest.Unknown)];
+        reporter.Report(state, digests, reason, isUnsaved: supply.Fallback?.Problem is not null);
     }
 
     private void Say(string progress)

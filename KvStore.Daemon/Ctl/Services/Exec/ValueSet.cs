@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
@@ -14,6 +15,9 @@ internal sealed record ValueSet(
 {
     /// <summary>A prefix that is empty in the cluster, and has its old records here. Null if there is none.</summary>
     public string? KeptPrefix { get; init; }
+
+    /// <summary>Those of the reading that the values come from, if it has some.</summary>
+    public RecordDigest[]? Digests { get; init; }
 
     public bool HasVariablesOf(ValueSet? other) => other is not null && Variables.SequenceEqual(other.Variables);
 
@@ -35,11 +39,11 @@ internal sealed record ValueSet(
             .Where(record => !own[record.Key].Any(old => RecordFollower.HaveEqualValues(old, record)));
     }
 
-    /// <summary>Whether one of these records is a later write of a key that is here.</summary>
-    public bool IsRewrittenBy(IEnumerable<ScanRecord> records)
+    /// <summary>Whether one of these records has another revision here.</summary>
+    public bool RewritesAny(IEnumerable<ScanRecord> records)
     {
         var own = ByKey();
-        return records.Any(record => own[record.Key].Any(old => old.Revision != record.Revision));
+        return records.Any(record => own[record.Key].Any(next => next.Revision != record.Revision));
     }
 
     private ILookup<ReadOnlyMemory<byte>, ScanRecord> ByKey() =>

@@ -75,12 +75,13 @@ internal sealed class ValueSupply(
         try
         {
             var variables = await environment.OfAsync(records, cancellation);
-            choice.OnValues(new ValueSet(records, variables, reading.IsStale) { KeptPrefix = kept }, reason);
+            var values = new ValueSet(records, variables, reading.IsStale);
+            choice.OnValues(values with { KeptPrefix = kept, Digests = reading.Digests() }, reason);
             return kept;
         }
         catch (KvException)
         {
-            choice.OnNoValues("a key is refused");
+            choice.OnRefused(records, reading.Digests());
             throw;
         }
     }
@@ -101,5 +102,6 @@ internal sealed class ValueSupply(
     }
 
     /// <summary>Leaves out the records that become no variables.</summary>
-    public ScanRecord[][] Selected(ScanRecord[][] records) => [.. environment.Prefixes.Zip(records, environment.Select)];
+    public ScanRecord[][] Selected(ScanRecord[][] records) =>
+        [.. environment.Prefixes.Zip(records, environment.Select)];
 }

@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Services;
 using Records = System.Collections.Generic.IReadOnlyDictionary<System.ReadOnlyMemory<byte>, KvStore.Protocol.Messages.ScanRecord>;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
@@ -11,20 +12,29 @@ namespace KvStore.Daemon.Ctl.Services.Watching;
 /// Runs a command with all watched records on its standard input, until it has succeeded with the latest ones. The watch continues during a run, and the
 /// changes of that time lead to one more run.
 /// </summary>
-internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, CtlContext context)
+internal sealed class ChangeRunner(
+    ChildCommand command, FollowerGroup watch, ServiceReporter reporter, CtlContext context)
 {
+    private const int FailuresToReject = 3;
+
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
+
+    /// <summary>The failed runs in a row with the latest values, and how the last one has ended.</summary>
+    private (int Count, string? Reason) _failures;
+
+    private Records Latest => watch.Copies[0].Records;
 
     /// <summary>Ends only by an exception. If the watch ends during a run, the command is stopped first.</summary>
     public async Task RunAsync()
     {
         var pause = s_shortestPause;
+        reporter.Report(ServiceState.Behind, [RecordDigest.Unknown], "it is starting");
         await watch.AwaitUpdateAsync(CancellationToken.None);
         ThrowIfEnded();
         while (true)
         {
-            var records = watch.Copies[0].Records;
+            var records = Latest;
 
             // A failed run may have done half of its work, so it is repeated even if the records return to those of the last good run.
             var isApplied = await TryRunAsync(records, pause);
@@ -37,11 +47,23 @@ internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, Ct
     private async Task AwaitChangeAsync(Records records, TimeSpan time)
     {
         using var limit = new CancellationTokenSource(time);
-        while (await watch.AwaitUpdateAsync(limit.Token))
-            if (!RecordFollower.HaveEqualValues(records.Values, watch.Copies[0].Records.Values)) break;
+        var state = _failures.Count switch
+        {
+            0 => ServiceState.Current,
+            < FailuresToReject => ServiceState.Trial,
+            _ => ServiceState.Rejected,
+        };
+        do Report(state);
+        while (await watch.AwaitUpdateAsync(limit.Token) && HasValuesOf(records));
         ThrowIfEnded();
         if (limit.IsCancellationRequested) watch.Refresh();
+        if (!HasValuesOf(records)) _failures = default;
     }
+
+    private bool HasValuesOf(Records records) => RecordFollower.HaveEqualValues(records.Values, Latest.Values);
+
+    private void Report(ServiceState state) =>
+        reporter.Report(state, [RecordDigest.Of(Latest.Values)], _failures.Reason ?? "");
 
     private void ThrowIfEnded()
     {
@@ -54,6 +76,7 @@ internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, Ct
     {
         var name = $"'{RawArguments.Printable(command.Name)}'";
         watch.ShowProgress($"running {name}");
+        Report(ServiceState.Trial);
         var options = new ChildOptions
         {
             WriteInput = input => Write(records, input),
@@ -63,6 +86,7 @@ internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, Ct
         };
         var exit = await ChildProcess.RunAsync(command, options, context);
         ThrowIfEnded();
+        _failures = exit.IsSuccess ? default : (_failures.Count + 1, exit.Brief);
         var progress = exit.IsSuccess
             ? $"{name} is up to date; records: {HumanText.Count(records.Count)}"
             : $"{name} {exit}; it runs again in {SpokenDuration.Of(pause)}, or after a change";

@@ -83,7 +83,8 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     /// <summary>Whether two lists in key order have the same keys and values.</summary>
     public static bool HaveEqualValues(IEnumerable<ScanRecord> a, IEnumerable<ScanRecord> b) => a.SequenceEqual(
-        b, EqualityComparer<ScanRecord>.Create((x, y) => x.Key.Span.SequenceEqual(y.Key.Span) && HaveEqualValues(x, y)));
+        b,
+        EqualityComparer<ScanRecord>.Create((x, y) => x.Key.Span.SequenceEqual(y.Key.Span) && HaveEqualValues(x, y)));
 
     /// <summary>Waits for the first copy, or for a change and then until the records have settled. Returns false if none comes in time.</summary>
     /// <exception cref="KvException">The watch has ended.</exception>

@@ -6,6 +6,7 @@ using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
@@ -44,6 +45,8 @@ internal sealed class WatchCommand : CtlCommand
 
     public override bool IsService => true;
 
+    public override bool FindsProgramItself => true;
+
     public override RequestError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
         ? CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" }
         : CtlError.Of(failure);
@@ -72,11 +75,15 @@ internal sealed class WatchCommand : CtlCommand
             return ExitCode.Done;
         }
 
-        using var status = new ServiceStatus(context);
-        await using var watch =
-            new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
-        await new ChangeRunner(command, watch, context).RunAsync();
-        return ExitCode.Done;
+        return await ReportedRun.RunAsync([new ServiceSource(prefix, options.IsKey)], context, async reporter =>
+        {
+            var found = command.Checked(context.Streams.Environment);
+            using var status = new ServiceStatus(context);
+            await using var watch =
+                new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
+            await new ChangeRunner(found, watch, reporter, context).RunAsync();
+            return ExitCode.Done;
+        });
     }
 
     private KeyRange HistoryOf(byte[] prefix, bool isKey)

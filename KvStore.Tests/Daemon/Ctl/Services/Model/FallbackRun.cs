@@ -37,15 +37,16 @@ internal sealed class FallbackRun(ServiceWorld world)
     {
         Action[] events =
         [
-            Change, Change, Change, Change, Rewrite, Rewrite, Rewrite, DeleteOrExpire, ToggleRefusedKey, Crash, Wait, Wait,
-            Wait, Wait, ToggleOutage, ToggleRestore, ToggleDisk, Restart, RunJob, Refuse, DeleteFile,
+            Change, Change, Change, Change, Rewrite, Rewrite, Rewrite, DeleteOrExpire, ToggleRefusedKey, Crash,
+            Wait, Wait, Wait, Wait, ToggleOutage, ToggleRestore, ToggleDisk, Restart, RunJob, Refuse, DeleteFile,
         ];
         try
         {
             foreach (var next in world.Random.GetItems(events, Events))
             {
                 if (_service is null && OneIn(2)) Restart();
-                _story.Add($"{next.Method.Name}: cluster [{world.Values}], program [{_service?.Running}], file [{_saved}]");
+                _story.Add(
+                    $"{next.Method.Name}: cluster [{world.Values}], program [{_service?.Running}], file [{_saved}]");
                 next();
                 Pass(seconds: 1);
             }
@@ -71,7 +72,7 @@ internal sealed class FallbackRun(ServiceWorld world)
     {
         if (!world.IsUp) return;
         world.Put(key, value);
-        _service?.OnWrite(key, value);
+        _service?.OnWrite(key);
         Update();
     }
 

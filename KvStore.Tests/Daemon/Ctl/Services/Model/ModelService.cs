@@ -1,10 +1,11 @@
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Exec;
+using KvStore.Protocol.Services;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Model;
 
-/// <summary>Drives a supply as <see cref="Restarter"/> does, and checks when its program starts and stops.</summary>
+/// <summary>Drives a supply as <see cref="Restarter"/> does, and checks its starts, stops and reports.</summary>
 internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
 {
     private readonly ValueChoice _choice = supply.Choice;
@@ -12,14 +13,18 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     private bool _isStopping;
     private bool _hasWatch;
 
-    /// <summary>Whether host/ has been empty beside keys in env/ since the first current read. Null before it.</summary>
+    /// <summary>Whether the first current read has accepted an empty host/ that is still so. Null before.</summary>
     private bool? _lacksOverrides;
 
     /// <summary>The failures with the present values of the cluster. Null if a kept prefix hides which count.</summary>
     private int? _failures = 0;
     private TimeSpan _failedAt;
     private string? _values;
+    private string[] _changedKeys = [];
     private bool _isRewritten;
+
+    /// <summary>The digests of the cluster's records, if the service has reported those as rejected.</summary>
+    private RecordDigest[]? _rejected;
 
     public ValueSupply Supply => supply;
 
@@ -43,11 +48,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         if (_hasWatch) world.Offer(supply);
     }
 
-    public void OnWrite(string key, string value)
-    {
-        var saved = _choice.Saved?.Records.SelectMany(part => part) ?? [];
-        _isRewritten |= _failures >= 3 && !saved.Any(record => record.KeyText == key && record.ValueText == value);
-    }
+    public void OnWrite(string key) => _isRewritten |= _failures >= 3 && _changedKeys.Contains(key);
 
     /// <summary>Lets kvctl act. A stop lasts until the next call.</summary>
     public void Step()
@@ -77,9 +78,12 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         if (Running is null || _isStopping) return true;
         var hasOthers = _choice.Saved is { } saved && ServiceWorld.TextOf(saved.Variables) != Running;
         _choice.OnStopping();
+        _choice.Standing().State.ShouldNotBe(ServiceState.Current);
         var continues = _choice.OnExit(new ChildExit(1), world.Now);
         continues.ShouldBe(hasOthers && !HasPassedTrial);
         (_failures, _failedAt, _isRewritten) = (_failures + 1, world.Now, false);
+        var old = _choice.Saved?.Records.SelectMany(part => part).Select(record => (record.KeyText, record.ValueText));
+        _changedKeys = [.. world.Records.Keys.Where(key => old?.Contains((key, world.Records[key].ValueText)) != true)];
         if (_failures == 3) world.Count("rejections");
         End();
         if (continues) Step();
@@ -106,5 +110,18 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         if (failures >= 3) (_isRewritten && HasWaitedFor(failures)).ShouldBeTrue("rejected values need a rewrite");
     }
 
-    private void Publish() => world.Publish(supply);
+    private void Publish()
+    {
+        world.Publish(supply);
+        var (state, digests, _) = _choice.Standing();
+        world.Count($"{state}");
+        digests.ShouldBe(_hasWatch ? [.. world.Reading.Records.Select(RecordDigest.Of)] : null);
+        var isCurrent = HasPassedTrial && Running == world.Values;
+        if (!_hasWatch) state.ShouldBe(ServiceState.Behind);
+        if (state == ServiceState.Current) isCurrent.ShouldBeTrue("the report says current");
+        if (isCurrent && FollowsCluster) state.ShouldBe(ServiceState.Current);
+        if (_failures is { } failures) (state == ServiceState.Rejected).ShouldBe(failures >= 3 && !_isRewritten);
+        if (_rejected?.SequenceEqual(digests!) == true) state.ShouldBe(ServiceState.Rejected, "a rejection is final");
+        _rejected = state == ServiceState.Rejected ? digests : null;
+    }
 }

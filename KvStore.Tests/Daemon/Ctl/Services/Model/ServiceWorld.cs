@@ -53,6 +53,7 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
         IsStale: !IsUp, ClusterId)
     {
         MayBeRestoring = IsRestoring,
+        IsWatched = true,
     };
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
@@ -74,7 +75,8 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
     /// <summary>Returns the parts of a kvctl that has loaded the file, and has not asked the cluster yet.</summary>
     public ValueSupply Load(bool isJob, Action<string?> pin)
     {
-        var options = new KvClientOptions { Endpoints = ["a:1"], Credentials = new(new KeyPin(0, 1), new[] { Secret }) };
+        var options =
+            new KvClientOptions { Endpoints = ["a:1"], Credentials = new(new KeyPin(0, 1), new[] { Secret }) };
         var file = new FallbackFile(FilePath, options, s_prefixes, _ => { })
         {
             SavesUntried = isJob,
@@ -82,7 +84,8 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
             AskAgain = (id, _) => Task.FromResult(id == ClusterId ? ClusterAnswer.Refused : ClusterAnswer.WrongCluster),
         };
         var choice = new ValueChoice(isJob ? TimeSpan.Zero : Trial, Random);
-        var supply = new ValueSupply(new CommandEnvironment(s_prefixes, [], mapsNames: false), choice, file, pin, _ => { });
+        var supply =
+            new ValueSupply(new CommandEnvironment(s_prefixes, [], mapsNames: false), choice, file, pin, _ => { });
         supply.LoadAsync(CancellationToken.None).GetAwaiter().GetResult();
         return supply;
     }

@@ -1,0 +1,44 @@
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Input;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Ctl.Services.Watching;
+
+/// <summary>Gives a command that follows records its reporter, and reports how it ends.</summary>
+internal static class ReportedRun
+{
+    /// <param name="run">Returns the exit status. It reports an end that is a failure, unless it throws.</param>
+    public static async Task<int> RunAsync(
+        IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ServiceReporter, Task<int>> run)
+    {
+        // The arguments may be secrets, also where a user has quoted them together with the program.
+        var word = context.Settings.Child!.Words[0];
+        var program = Path.GetFileName(File.Exists(word) ? word : word.Split(' ', '=')[0]);
+        var reporter = new ServiceReporter(
+            stop => context.Until(stop).ConnectToAllAsync(), RawArguments.Printable(program), sources);
+        try
+        {
+            var code = await run(reporter);
+            await reporter.EndAsync(ServiceState.Stopped);
+            return code;
+        }
+        catch (Exception failure) when (failure is not UsageException)
+        {
+            if (context.Interrupted.IsCancellationRequested) await reporter.EndAsync(ServiceState.Stopped);
+            else await reporter.EndAsync(ServiceState.Exited, ReasonOf(failure));
+            throw;
+        }
+    }
+
+    /// <summary>A message may quote age, so it stays on the host.</summary>
+    private static string ReasonOf(Exception failure) => failure switch
+    {
+        CannotRunException => "cannot start the program",
+        KvException { Code: KvError.InvalidRequest } => "a key is refused",
+        KvException { Code: var code } => $"kvctl has failed with {code.Advice()}",
+        _ => "kvctl has failed",
+    };
+}
