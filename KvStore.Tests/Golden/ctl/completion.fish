@@ -229,7 +229,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from exec' -l restart-on-change -d 
 complete -c kvctl -n '__fish_seen_subcommand_from exec' -l settle -x -d 'restart CMD when nothing has changed for this long, or 10 times as long after a change (default: 200ms)'
 complete -c kvctl -n '__fish_seen_subcommand_from exec' -l stop-timeout -x -d 'at a restart, the time from SIGTERM to SIGKILL (default 30s)'
 complete -c kvctl -n '__fish_seen_subcommand_from exec' -l fallback -x -d 'keep the last good values in this file, and use them in an outage or after a bad change'
-complete -c kvctl -n '__fish_seen_subcommand_from exec' -l trial -x -d 'with --fallback, how long CMD must run before its values count as good (default 10s)'
+complete -c kvctl -n '__fish_seen_subcommand_from exec' -l trial -x -d 'how long CMD must run before its values count as good (default 10s)'
 complete -c kvctl -n '__fish_seen_subcommand_from watch' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from watch' -l key -d 'watch only the key that equals PREFIX'
 complete -c kvctl -n '__fish_seen_subcommand_from watch' -l keys-only -d 'leave out the values; CMD reads them as empty'

@@ -525,7 +525,7 @@ _kvctl() {
             '--settle:restart CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
             '--stop-timeout:at a restart, the time from SIGTERM to SIGKILL (default 30s)'
             '--fallback:keep the last good values in this file, and use them in an outage or after a bad change'
-            '--trial:with --fallback, how long CMD must run before its values count as good (default 10s)'
+            '--trial:how long CMD must run before its values count as good (default 10s)'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'

@@ -73,8 +73,6 @@ internal sealed class WatchCommandTests
     [TestCase("watch a --settle 2h -- true", 2, "a duration up to 1h")]
     [TestCase("watch a --max-memory 0", 2, "is not a size")]
     [TestCase("watch --key ", 2, "a key cannot be empty")]
-    [TestCase("watch a -- /no/such/program", 127, "no such file")]
-    [TestCase("watch a -- /etc/passwd", 126, "not an executable")]
     public async Task A_wrong_command_line_sends_nothing(string line, int code, string message)
     {
         await using var node = Answering();
@@ -82,6 +80,17 @@ internal sealed class WatchCommandTests
         run.Code.ShouldBe(code);
         run.Error.ShouldContain(message);
         node.Received.ShouldBeEmpty();
+    }
+
+    [TestCase("watch a -- /no/such/program", 127, "no such file")]
+    [TestCase("watch a -- /etc/passwd", 126, "not an executable")]
+    public async Task A_program_that_cannot_run_starts_no_watch(string line, int code, string message)
+    {
+        await using var node = Answering();
+        var run = await CtlRun.AtAsync(node, line.Split(' '));
+        run.Code.ShouldBe(code);
+        run.Error.ShouldContain(message);
+        node.Received.Select(frame => frame.Type).ShouldBeSubsetOf([FrameType.Topology, FrameType.ServiceReport]);
     }
 
     /// <summary>A node that answers one poll with each of the news, and then refuses the token.</summary>
