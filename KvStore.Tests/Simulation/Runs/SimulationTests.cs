@@ -70,6 +70,7 @@ internal sealed class SimulationTests
     public void Keeps_every_guarantee_under_floods() => CheckFloods(FloodPlan.FirstSeed + 2, seeds: 12);
 
     [TestCase(289UL, Description = "a narrow link has a backlog of minutes when it is healed")]
+    [TestCase(379UL, Description = "the merges of 85 MB of detached writes stall the writes of clients")]
     [TestCase(745UL, Description = "the detached writes of two nodes exceed wal_retention")]
     [Slow]
     public void A_flood_that_has_found_a_fault_passes(ulong number) =>

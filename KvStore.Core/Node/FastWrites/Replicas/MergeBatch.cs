@@ -12,16 +12,18 @@ namespace KvStore.Core.Node.FastWrites.Replicas;
 /// How far the WAL is synced, or null for all of it. If an unsynced write were merged and then lost in a crash, the next
 /// write could get the same time, and would count as merged.
 /// </param>
-internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeId author, Lsn? durable = null)
+/// <param name="maxBytes">A larger write takes a message of its own.</param>
+internal sealed class MergeBatch(
+    PartitionId partition, DetachedList list, NodeId author, Lsn? durable = null, int maxBytes = MergeBatch.MaxBytes)
 {
-    private const int MaxBytes = 1 << 20;
+    public const int MaxBytes = 1 << 20;
 
     /// <summary>The leader logs them all in one slice, and other partitions wait meanwhile.</summary>
     private const int MaxWrites = 256;
 
     private readonly List<(DetachedWrite Write, MergeHead Head)> _writes =
     [
-        .. list.Front(MaxBytes, MaxWrites)
+        .. list.Front(maxBytes, MaxWrites)
             .TakeWhile(write => durable is null || write.Lsn <= durable)
             .Select(write => (write, new MergeHead(author, write.Time, write.Seen))),
     ];

@@ -16,19 +16,28 @@ namespace KvStore.Core.Node.FastWrites.Replicas;
 /// </summary>
 /// <remarks>
 /// A message is always the front of the list (<see cref="MergeBatch"/>), and the next one follows when all of it is merged. The mark that a merge leaves
-/// covers everything before it.
+/// covers everything before it. Merges cannot be refused as client writes are, so the size of the messages limits them:
+/// each has about as much as the cluster has merged within one target wait.
 /// </remarks>
 internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList writes)
 {
     /// <summary>If no merge has been applied for this long, the message or the leader may be lost.</summary>
     private const long TimeoutNs = 1_000_000_000;
 
+    /// <summary>The size of the first message, and the least that an overloaded cluster merges at a time.</summary>
+    private const int MinMessageBytes = 32 << 10;
+
     /// <summary>The newest write of each key since <see cref="_since"/>.</summary>
     private readonly Dictionary<string, ulong> _newest = [];
 
     private (LogIndex Applied, LogIndex Last, Term LastTerm) _since;
+
+    /// <summary>The time of the last write of any message so far. The leader may have logged all writes up to it.</summary>
     private ulong _sentThrough;
-    private long _sentNs;
+
+    /// <summary>The last message: its last write, its limit, and when it was sent.</summary>
+    private (ulong Through, int MaxBytes, long SentNs) _message;
+
     private (int Writes, long Bytes) _counted;
 
     public DetachedList Writes => writes;
@@ -95,10 +104,14 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     /// <param name="leader">The leader's node, or none.</param>
     public void SendTo(NodeId leader)
     {
-        if (leader.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < TimeoutNs)) return;
-        var batch = new MergeBatch(id, writes, Context.Self, shard.Log.Durable);
+        var waitNs = shard.NowNs - _message.SentNs;
+        if (leader.IsNone || writes.IsEmpty || (writes.FirstTime <= _message.Through && waitNs < TimeoutNs)) return;
+        var growth = Math.Min(2, (double)StandingQueue.TargetNs(Context.Load.BaseWriteNs) / Math.Max(1, waitNs));
+        var maxBytes = Math.Clamp((int)(_message.MaxBytes * growth), MinMessageBytes, MergeBatch.MaxBytes);
+        var batch = new MergeBatch(id, writes, Context.Self, shard.Log.Durable, maxBytes);
         if (batch.IsEmpty) return;
-        (_sentThrough, _sentNs) = (batch.LastTime, shard.NowNs);
+        _message = (batch.LastTime, maxBytes, shard.NowNs);
+        _sentThrough = Math.Max(_sentThrough, batch.LastTime);
         Context.LogReads.TryPost(id, 0, () =>
         {
             if (batch.Read((write, operations) => write.TryRead(shard, id, operations)) is var (message, _)) Send(leader, batch.FirstTime, message);
