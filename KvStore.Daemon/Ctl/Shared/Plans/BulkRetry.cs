@@ -52,7 +52,7 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
 
     private static bool MayPass(KvError error) => error is not (
         KvError.InvalidRequest or KvError.TooLarge or KvError.ConditionFailed or KvError.NotInitialized or KvError.WrongCluster or KvError.UnsupportedVersion
-        or KvError.Unauthorized or KvError.Cancelled);
+        or KvError.Unauthorized or KvError.Cancelled or KvError.NotFound);
 
     /// <summary>Each reason once, although many requests may wait for the same.</summary>
     private void Tell(KvException failure, TimeSpan left)

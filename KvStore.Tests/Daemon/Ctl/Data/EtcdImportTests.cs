@@ -169,6 +169,7 @@ internal sealed class EtcdImportTests
         var run = await ImportAsync(Export);
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Error.ShouldMatch($"{Warning}.*etcd.listen");
+        run.Error.ShouldNotContain("retrying");
         (await _gateway.RunAsync("get", "{etcd}k/a")).Out.ShouldBe("1\n");
         (await _gateway.RunAsync("put", "{etcd}k/t", "v", "--ttl", "1h")).Code.ShouldBe(ExitCode.Done);
     }
