@@ -57,6 +57,8 @@ public sealed partial class EntryPointTests
         ["TraceContext.Parse"] = "passes a header on to .NET's ActivityContext.TryParse",
         ["RestoreTime.Read"] = "reads by RestoreTime.Parse",
         ["KeyHistoryHead.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
+        ["ReportExchange.Read"] = "passes a prefix on, and decodes nothing",
+        ["ReportTable.Read"] = "compares prefixes, and decodes nothing",
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",
         ["OverviewSource.Read"] = "gets a message for people, and decodes nothing",
         ["BackendRequest.TryRead"] = "copies an answer, and decodes nothing",
