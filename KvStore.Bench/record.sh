@@ -31,6 +31,17 @@ if [[ $(version etcd --version 2> /dev/null) != 3.5.* ]]; then
   PATH=$PWD/out/etcd/usr/bin:$PATH
 fi
 
+# note_origin FILE: each file keeps the release and the machine of its own run.
+note_origin() {
+  local origins=KvStore.Bench/Results/origins.tsv cores=cores processor others peers
+  if grep -qw hypervisor /proc/cpuinfo; then cores="virtual cores"; fi
+  processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
+  peers="etcd $(version etcd --version), Redis $(version redis-server --version)"
+  others=$(grep -v "^$1" "$origins")
+  printf '%s\n%s\t%s\t%s\t%s\n' "$others" "$1" "$(packaging/version.sh)" "$(nproc) $cores ($processor)" "$peers" |
+    LC_ALL=C sort > "$origins"
+}
+
 pages=(docs/explanation/performance.md docs/reference/benchmarks.md)
 mapfile -t runs < <(sed -nE 's|^\./build\.sh bench (.*) # ([a-z]+\.jsonl)$|\2 \1|p' "${pages[@]}" | grep "^$only")
 [[ ${#runs[@]} != 0 ]] || { echo "record.sh: no benchmark writes $only" >&2; exit 2; }
@@ -43,16 +54,12 @@ for run in "${runs[@]}"; do
   # `http` ends with 1 if it misses a goal. It writes its file only after a complete run.
   if "$@" "${words[@]:1}" --json "$file" || [[ ${words[1]} == http && -s $file ]]; then
     cp "$file" KvStore.Bench/Results
+    note_origin "${words[0]}"
   else
     failed+=("${words[0]}")
   fi
 done
 
-processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
-machine=machine
-if grep -qw hypervisor /proc/cpuinfo; then machine="virtual machine"; fi
-echo "Measured beside etcd $(version etcd --version) and Redis $(version redis-server --version)," \
-  "on one $machine with $(nproc) cores ($processor)." > KvStore.Bench/Results/machine.txt
 if [[ ${#failed[@]} != 0 ]]; then
   echo "record.sh: these files keep their old results, because their benchmarks have failed: ${failed[*]}" >&2
   exit 1

@@ -9,8 +9,10 @@ internal sealed class BenchResults(string text)
 {
     private readonly JsonNode[] _rows = [.. text.Trim().Split('\n').Select(line => JsonNode.Parse(line)!)];
 
-    /// <summary>A sentence that names the hardware and the other stores' versions.</summary>
-    public static string Machine => Read("machine.txt").Trim();
+    /// <summary>For each file of results: its name, kvd's release, the machine, and the other stores' versions.</summary>
+    public static string[][] Origins => [.. Read("origins.tsv").Trim().Split('\n').Select(line => line.Split('\t'))];
+
+    public static string Folder => Path.Combine(SourceFiles.Root, "KvStore.Bench/Results");
 
     public IEnumerable<string> Names => _rows.Select(row => (string)row["name"]!);
 
@@ -26,6 +28,5 @@ internal sealed class BenchResults(string text)
 
     public string Unit(string name) => (string)_rows.Single(row => (string?)row["name"] == name)["unit"]!;
 
-    private static string Read(string file) =>
-        File.ReadAllText(Path.Combine(SourceFiles.Root, "KvStore.Bench/Results", file));
+    private static string Read(string file) => File.ReadAllText(Path.Combine(Folder, file));
 }

@@ -1,3 +1,4 @@
+using Shouldly;
 using static KvStore.Tests.Docs.PerformancePage;
 
 namespace KvStore.Tests.Docs;
@@ -15,13 +16,15 @@ internal static class HardwareTables
     private static readonly string[] Faults = ["takes 20 ms", "takes 100 ms", "stalls"];
     private static readonly string[] Calls = ["put", "txn", "grant", "linearizable get", "serializable get"];
 
-    public static string Headline => Table(
-        ["three nodes on emulated cloud disks and links", "kvd", "etcd", "Redis"],
-        Row("median strong put, at 2,000 a second", All, "strong put, cloud, 2000/s: median", "ms"),
-        Row("median fast put, at 2,000 a second", WithRedis, "fast put, cloud, 2000/s: median", "ms"),
-        Row("p99 of puts while a disk stalls: a follower's (the leader's)", All, store => BadDisk(store, "strong put", "stalls")),
-        Row("p99 of puts beside a snapshot", All, "put, beside a snapshot: p99", "ms"),
-        Row("share of the capacity that is left under five times the load", WithEtcd, "overload at 5 x: goodput over", ""));
+    public static string[][] Headline =>
+    [
+        HeadlineRow("median strong put", All, _ => "strong put, cloud, 200/s: median"),
+        HeadlineRow("median fast put", WithRedis, _ => "fast put, cloud, 200/s: median"),
+        HeadlineRow("median linearizable get", WithEtcd, _ => "quorum get, cloud, 200/s: median"),
+        HeadlineRow("median strong put, with sites 25 ms apart", All, _ => "strong put, sites, 200/s: median"),
+        HeadlineRow("p99 of strong puts while a leader's disk stalls", All, store =>
+            $"strong put, {(store == "kvd" ? "one" : "the leader's")} disk stalls: p99"),
+    ];
 
     public static string Latency => Table(
         ["median (p99), in ms", "kvd", "etcd", "Redis"],
@@ -78,6 +81,13 @@ internal static class HardwareTables
 
     private static string[] Row(string label, string[] stores, string name, string unit) =>
         Row(label, stores, store => Of(store, name, unit));
+
+    /// <summary>A store that is short of CPU time would look slower than it is.</summary>
+    private static string[] HeadlineRow(string label, string[] stores, Func<string, string> nameFor)
+    {
+        foreach (var store in stores) Results.Figure($"{store}: {nameFor(store)}", "busy").ShouldBeLessThan(0.8, label);
+        return Row(label, stores, store => Of(store, nameFor(store), "ms"));
+    }
 
     private static string[] LatencyRow(string name, string[] stores) =>
         Row(name, stores, store => $"{Of(store, $"{name}: median")} ({Of(store, $"{name}: p99")})");

@@ -15,18 +15,22 @@ internal static class PerformancePage
     private static readonly BenchResults Etcd = BenchResults.Of("etcd");
     private static readonly BenchResults Workloads = BenchResults.Of("workloads");
     private static readonly BenchResults Sizes = BenchResults.Of("sizes");
+    private static readonly BenchResults Fleets = BenchResults.Of("coordination");
 
     private static string TeamCost => Cell(Sizes.Figure("strong put, 9 nodes: CPU over three clusters"), "×");
 
     public static string Block(string name) => name switch
     {
-        "machine" => $"\n{BenchResults.Machine}\n",
-        "headline" => Block("machine") + HardwareTables.Headline + Table(
-            ["three nodes on loopback and a fast disk, with 64 clients", "kvd"],
-            FailoverRow("median"),
-            ["throughput of strong puts, relative to etcd", Ratio("strong put / etcd put")],
-            ["throughput of fast puts, relative to Redis that syncs every write", Ratio("fast put / Redis SET")],
-            ["throughput of gets, relative to Redis", Ratio("local get / Redis GET")]),
+        "origins" => Table(
+            ["results", "kvd", "machine", "other stores"],
+            [.. BenchResults.Origins.GroupBy(origin => string.Join('\t', origin[1..])).Select(OriginRow)]),
+        "headline" => Table(
+            ["", "kvd", "etcd", "Redis"],
+            [
+                .. HardwareTables.Headline,
+                FleetRow("handoffs of a lock among 20 clients", "20 contenders hold a lock for 1 ms: handoffs"),
+                FleetRow("time until 100 watchers have a change", "100 watchers of 10 keys: delay of a change"),
+            ]),
         "latency" => HardwareTables.Latency,
         "fast" => HardwareTables.FastWrites,
         "overload" => HardwareTables.Overload,
@@ -34,7 +38,7 @@ internal static class PerformancePage
         "background" => HardwareTables.Background,
         "trips" => HardwareTables.RoundTrips,
         "calibration" => HardwareTables.Calibration,
-        "fleets" => FleetTable.Of(BenchResults.Of("coordination")),
+        "fleets" => FleetTable.Of(Fleets),
         "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
         "ratios" => Table(
             ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],
@@ -91,16 +95,26 @@ internal static class PerformancePage
 
     public static string Table(string[] head, params string[][] rows) => new Markdown().Table(head, rows).ToString();
 
+    private static string[] OriginRow(IGrouping<string, string[]> files) =>
+        [string.Join(", ", files.Select(origin => $"`{origin[0]}`")), .. files.First()[1..]];
+
+    private static string[] FleetRow(string label, string name)
+    {
+        var (ours, unit) = ($"native: {name}", Fleets.Unit($"native: {name}"));
+        return [label, Cell(Fleets.Figure(ours), unit), Cell(Fleets.Figure($"etcd: {name}", "peer"), unit), ""];
+    }
+
     private static string[] FailoverRow(string which) =>
         [$"{which} failover", Cell(Basics.Figure($"{Failover}, {which}"), "s")];
 
-    private static string Ratio(string comparison, string load = "N=64, plain") =>
+    private static string Ratio(string comparison, string load) =>
         Cell(Peers.Figure($"throughput: {comparison}, {load}"), "×");
 
     private static string[] RatioRow(string ours, string other)
     {
         var comparison = $"{ours} / {other}";
-        return [ours, other, Ratio(comparison, "N=1, plain"), Ratio(comparison), Ratio(comparison, "N=64, TLS")];
+        string[] loads = ["N=1, plain", "N=64, plain", "N=64, TLS"];
+        return [ours, other, .. loads.Select(load => Ratio(comparison, load))];
     }
 
     private static string[] OperationRow(string request) =>

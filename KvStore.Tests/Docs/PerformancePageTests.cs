@@ -20,6 +20,11 @@ public sealed partial class PerformancePageTests
         GoldenFile.CheckAt(path, current);
     }
 
+    [Test]
+    public void Each_file_of_results_names_its_release() =>
+        BenchResults.Origins.Select(origin => origin[0])
+            .ShouldBe(Directory.GetFiles(BenchResults.Folder, "*.jsonl").Select(Path.GetFileName), ignoreOrder: true);
+
     [TestCase(0.704, "0.70")]
     [TestCase(0.998, "1.0")]
     [TestCase(16_849, "17,000")]
