@@ -107,11 +107,21 @@ need_dotnet_tool() {
   [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
 }
 
-# out/tools/rclone/bin/rclone. Debian 12's has no S3 server, and uploads in another way.
-need_current_rclone() {
-  [[ ! -x out/tools/rclone/bin/rclone ]] || return 0
-  command -v micromamba > /dev/null || fail "please install micromamba, or put rclone 1.65 or later in out/tools/rclone/bin"
-  micromamba create -y -q -p "$PWD/out/tools/rclone" --override-channels -c conda-forge 'rclone>=1.65' > /dev/null
+# need_from_conda PROGRAM VERSIONS: out/tools/PROGRAM/bin/PROGRAM, from conda-forge.
+need_from_conda() {
+  [[ ! -x out/tools/$1/bin/$1 ]] || return 0
+  command -v micromamba > /dev/null || fail "please install micromamba, or put $1$2 in out/tools/$1/bin"
+  micromamba create -y -q -p "$PWD/out/tools/$1" --override-channels -c conda-forge "$1$2" > /dev/null
+}
+
+# Debian 12's has no S3 server, and uploads in another way.
+need_current_rclone() { need_from_conda rclone '>=1.65'; }
+
+# Puts mdBook and the link checker into PATH.
+need_manual_tools() {
+  need_from_conda mdbook =0.5
+  need_from_conda lychee '>=0.23'
+  PATH=$PWD/out/tools/mdbook/bin:$PWD/out/tools/lychee/bin:$PATH
 }
 
 need_slow_test_tools() {
@@ -125,6 +135,7 @@ need_slow_test_tools() {
   need_rpm_tools
   need_or_skip need_current_rclone
   need_or_skip need_node_types
+  need_or_skip need_manual_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget ssh-keygen:openssh-client; do

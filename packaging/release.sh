@@ -46,5 +46,8 @@ packaging/build-nuget.sh "$output" "-p:PathMap=$PWD=/kvd"
 packaging/build-clients.sh "$output"
 packaging/components.sh > "$output/kvd_$version.cdx.json"
 packaging/check-runtime.sh "$output/kvd_$version.cdx.json" >&2
+packaging/manual/build.sh "out/kvd-manual-$version"
+tar -C out --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "kvd-manual-$version" |
+  gzip -9n > "$output/kvd-manual-$version.tar.gz"
 cp CHANGELOG.md "$output"
 (cd "$output" && sha256sum -- * > ../SHA256SUMS && mv ../SHA256SUMS .)

@@ -17,6 +17,9 @@ public sealed class ManualLengthTests
         folders.SelectMany(PagesIn).Sum(Words).ShouldBeLessThanOrEqualTo(WordsOfManual);
     }
 
+    [Test]
+    public void The_readme_is_short() => Words(Path.Combine(SourceFiles.Root, "README.md")).ShouldBeLessThanOrEqualTo(900);
+
     /// <summary>The guide of the C# client is exempt, because its examples form one program.</summary>
     [Test]
     public void Each_guide_is_short()

@@ -18,6 +18,19 @@ public sealed partial class LinkTests
     [Test]
     public void Relative_links_lead_somewhere() => Pages.SelectMany(page => Broken(page, File.ReadAllText(page))).ShouldBeEmpty();
 
+    /// <summary>`./build.sh docs` builds only the pages of the index, and the decisions.</summary>
+    [Test]
+    public void The_index_of_the_manual_lists_each_page_once()
+    {
+        var docs = Path.Combine(SourceFiles.Root, "docs");
+        var listed = File.ReadLines($"{docs}/README.md").Where(line => line.StartsWith("- [", StringComparison.Ordinal))
+            .Select(line => Link().Match(line).Groups[1].Value);
+        var pages = Directory.GetFiles(docs, "*.md", SearchOption.AllDirectories)
+            .Select(page => Path.GetRelativePath(docs, page))
+            .Where(page => page != "README.md" && !page.StartsWith("decisions/", StringComparison.Ordinal));
+        listed.ShouldBe([.. pages, "../CHANGELOG.md"], ignoreOrder: true);
+    }
+
     [TestCase("[a](README.md)", 0)]
     [TestCase("[a](docs/reference/protocol.md#1-frames)", 0)]
     [TestCase("[a](https://example.org/nothing.md) [b](#here)\n## Here\n", 0)]
