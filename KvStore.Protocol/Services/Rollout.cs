@@ -64,9 +64,14 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         var problems = ProblemsOfAnswer().Concat(rows.Select(row => row.Problem).OfType<RolloutProblem>()).ToHashSet();
         if (problems.Count == 0 && together < goal.MinServices)
             problems.Add(together == 0 ? RolloutProblem.NoServices : RolloutProblem.TooFewServices);
-        var isFinal = problems.Count == 0 || _reply.IsRestricted || problems.Contains(RolloutProblem.OldNodes)
-            || _reports.Values.Any(RejectsLatest);
-        return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal);
+
+        // The cluster notices the end of an upgrade only some seconds after the last node has restarted.
+        var staysOld = problems.Contains(RolloutProblem.OldNodes) && _nowMs - waitBeganMs > ServiceReport.SilentAfterMs;
+        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || _reports.Values.Any(RejectsLatest);
+        return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal)
+        {
+            HasWaited = waitBeganMs is not null,
+        };
     }
 
     private IEnumerable<RolloutProblem> ProblemsOfAnswer()

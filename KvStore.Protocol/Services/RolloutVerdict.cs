@@ -46,5 +46,8 @@ internal sealed record RolloutVerdict(
     RolloutGoal Goal, IReadOnlyList<ServiceRow> Services, IReadOnlyList<(ushort Node, ReportCoverage Coverage)> Nodes,
     IReadOnlyList<RolloutProblem> Problems, int Confirmed, bool IsFinal)
 {
+    /// <summary>Whether only reports from after the question have confirmed.</summary>
+    public bool HasWaited { get; init; }
+
     public bool IsConfirmed => Problems.Count == 0;
 }

@@ -1,7 +1,6 @@
 using System.Buffers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Services;
@@ -96,10 +95,7 @@ internal sealed class ServiceReporter(
         var client = _client ??= await connect(stop).ConfigureAwait(false);
 
         // An older node would count and log each report as a denied request.
-        var topology = client.KnownTopology is { Level.Trial: >= FeatureLevel.ServiceReports } known
-            ? known
-            : await client.FetchTopologyAsync(s_interval, stop).ConfigureAwait(false);
-        if (topology.Level.Trial < FeatureLevel.ServiceReports) return;
+        if (!await client.Admin.TakesReportsAsync(s_interval, stop).ConfigureAwait(false)) return;
 
         // A watch of the prefix is connected to this node, too.
         var request = new OtherRequest(FrameType.ServiceReport, EncodeLatest, isRepeatable: true);
