@@ -26,6 +26,9 @@ internal sealed class FallbackFile(
     private UInt128 _refusedBy;
     private bool _hasMetOtherCluster;
 
+    /// <summary>Whether the last failure was a refusal of the token, and no outage.</summary>
+    private bool _isRefused;
+
     public static TimeSpan RetryPause => TimeSpan.FromSeconds(10);
 
     /// <summary>Whether the caller saves values before a program has worked with them, as plain `exec` does.</summary>
@@ -113,6 +116,40 @@ internal sealed class FallbackFile(
     {
         // Without a pinned key, any server could claim that the client needs a token.
         if (!RefusalCheck.IsRefusal(failure) || cluster.Credentials is null) return null;
+        var outage = await OutageBehindRefusalAsync(cancellation).ConfigureAwait(false);
+        lock (_gate) _isRefused = outage is null;
+        return outage;
+    }
+
+    /// <summary>
+    /// Deletes the files if <see cref="OutageBehindAsync"/> has seen the recorded cluster refuse the recorded secret.
+    /// After another refusal, it warns that they stay.
+    /// </summary>
+    public void DeleteIfRefused()
+    {
+        lock (_gate)
+        {
+            if (_refusedBy != 0)
+            {
+                Warn(Attempt("delete", "delete it yourself, because the token is refused", DeleteFrom));
+                (Copy, _unwritten, Problem) = (null, null, null);
+                (_acceptedBy, _refusedBy) = (0, 0);
+            }
+
+            if (_isRefused) _ = Attempt("read", "", WarnIfKept);
+            _isRefused = false;
+        }
+    }
+
+    private void WarnIfKept(StoredCopies stored)
+    {
+        if (!Fits(stored.Main)) return;
+        Warn($"the token is refused, but the fallback file '{path}' stays, and a start in an outage would use it; "
+            + "if the token is revoked, delete that file");
+    }
+
+    private async Task<KvException?> OutageBehindRefusalAsync(CancellationToken cancellation)
+    {
         var clusterId = KnownClusterId();
         if (clusterId == 0) return null;
         var answer = await AskAgain(clusterId, cancellation).ConfigureAwait(false);
@@ -128,20 +165,6 @@ internal sealed class FallbackFile(
         {
             Advice = "restore its snapshot, or restart with one of its tokens",
         };
-    }
-
-    /// <summary>
-    /// Deletes the files if <see cref="OutageBehindAsync"/> has seen the recorded cluster refuse the recorded secret.
-    /// </summary>
-    public void DeleteIfRefused()
-    {
-        lock (_gate)
-        {
-            if (_refusedBy == 0) return;
-            Warn(Attempt("delete", "delete it yourself, because the token is refused", DeleteFrom));
-            (Copy, _unwritten, Problem) = (null, null, null);
-            (_acceptedBy, _refusedBy) = (0, 0);
-        }
     }
 
     private UInt128 KnownClusterId()

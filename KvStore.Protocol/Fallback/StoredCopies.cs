@@ -107,7 +107,13 @@ internal sealed class StoredCopies : IDisposable
 
     private static void Replace(PrivateFile companion, ReadOnlySpan<byte> magic, byte[] bytes)
     {
-        if (!IsOwn(CompanionBytes(companion), magic)) throw Foreign(companion);
+        if (!IsOwn(CompanionBytes(companion), magic))
+        {
+            throw new InvalidDataException(
+                $"cannot write '{companion}' beside the fallback file, because kvd did not write that file; "
+                + "give the fallback file another name");
+        }
+
         companion.Replace(bytes);
     }
 

@@ -149,6 +149,15 @@ internal sealed class FallbackFileTests
         Directory.GetFiles(_folder).ShouldBe([$"{Location}.kvd-new-notes"]);
     }
 
+    [TestCase(1, "deleted the fallback file")]
+    [TestCase(2, "a start in an outage would use it")]
+    public void A_refusal_says_what_becomes_of_the_file(byte secret, string warning)
+    {
+        SaveAccepted();
+        Refuse(Open(secret: secret));
+        _warnings.ShouldHaveSingleItem().ShouldContain(warning);
+    }
+
     [TestCase(false, ClusterAnswer.None)]
     [TestCase(true, ClusterAnswer.Accepted)]
     [TestCase(true, ClusterAnswer.WrongCluster)]
@@ -203,7 +212,7 @@ internal sealed class FallbackFileTests
         SaveAccepted();
         ValueOf(Open()).ShouldBe("proven");
         Open(isJob: true).Save(One("a/K", "untried"));
-        _warnings[0].ShouldContain($"kvd.{ending}', and saving nothing there");
+        _warnings[0].ShouldContain($"kvd.{ending}' beside the fallback file");
         Refuse(Open());
         File.ReadAllText($"{Location}.{ending}").ShouldBe("precious\n");
     }
