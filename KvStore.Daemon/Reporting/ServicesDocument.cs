@@ -68,9 +68,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             table.Add(Escaped(title), Escaped(host), $"{state}".ToLowerInvariant(), Escaped(note));
         }
 
-        var running = Verdict.Services.Count(row => row is { IsConfirmed: true, State: < ServiceState.Stopped });
         var summary = Verdict.IsConfirmed
-            ? $"Confirmed: {Services(running, "runs", "run")} the current values.\n"
+            ? Confirmation()
             : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
         return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
     }
@@ -92,6 +91,24 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     private static string Services(int count, string singular, string plural) =>
         count == 1 ? $"1 service {singular}" : $"{HumanText.Count(count)} services {plural}";
 
+    /// <summary>Also says what the confirmation does not cover.</summary>
+    private string Confirmation()
+    {
+        var running = Verdict.Services.Where(row => row is { IsConfirmed: true, State: < ServiceState.Stopped }).ToList();
+        var age = TimeSpan.FromSeconds((running.Max(row => (long?)row.AgeMs) ?? 0) / 1_000 + 1);
+        var text = Verdict.HasWaited
+            ? $"Confirmed: {Services(running.Count, "runs", "run")} the current values.\n"
+            : $"Confirmed: {Services(running.Count, "has", "have")} reported the current values within the last "
+                + $"{SpokenDuration.Of(age)}. --wait asks for new reports.\n";
+        var absent = Verdict.Services.Select(NameOf).Except(running.Select(NameOf)).Count();
+        return absent == 0
+            ? text
+            : $"{text}Warning: {Services(absent, "has", "have")} stopped or stopped reporting, and may have restarted "
+                + "with old values. Give --min the number of services that must run.\n";
+
+        static (string, string) NameOf(ServiceRow row) => (row.Report.Process.Title, row.Report.Process.Host);
+    }
+
     private string MessageOf(RolloutProblem problem) => problem switch
     {
         RolloutProblem.OldNodes =>
@@ -102,7 +119,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             $"{Spoken.And(NodesWith(ReportCoverage.Starting))} started less than {SilentAfterSeconds} s ago, "
             + "and may lack reports. Try again, or use a longer --wait",
         RolloutProblem.Restricted =>
-            "the token may not read all prefixes that are judged. Name a prefix that it may read, or use a wider token",
+            "the token may not read this prefix, or a service watches a wider one that the token may not read. "
+            + "'sudo kvctl services' lists all services. Use a token that may read their prefixes",
         RolloutProblem.ReportsDropped =>
             $"{Spoken.And(NodesWith(ReportCoverage.Dropping))} dropped reports, because a token has too many services. "
             + "The nodes' logs name that token",
@@ -110,7 +128,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed. "
             + "If a change is the cause, correct it, or revert it with 'kvctl undo'",
         RolloutProblem.Pending => $"{Services(CountOf(problem), "has", "have")} not confirmed the current values yet. "
-            + "--wait needs a time that covers the restart and the trial",
+            + "The table says why. A --wait must cover the restart and the trial",
         RolloutProblem.Lost => $"{Services(CountOf(problem), "has", "have")} exited or stopped reporting, "
             + "and not restarted. Check the hosts, or add --ignore-lost if that is intended",
         RolloutProblem.NoServices =>

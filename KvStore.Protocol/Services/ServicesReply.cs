@@ -43,6 +43,7 @@ internal sealed record ServicesReply(
     public ServicesReply Shifted(long byMs) => this with { Reports = [.. Reports.Select(one => one.Shifted(byMs))] };
 
     /// <summary>Removes what a token may not see. A monitor sees all services, without prefixes and reasons.</summary>
+    /// <remarks>The times must be those of a message.</remarks>
     /// <param name="prefix">That of the request.</param>
     public ServicesReply SeenBy(AccessToken? token, byte[] prefix)
     {
@@ -53,7 +54,8 @@ internal sealed record ServicesReply(
         {
             var report = received.Report;
             var parts = report.Sources.ToLookup(part => MayRead(part.Source.Prefix));
-            isRestricted |= parts[false].Any(part => part.Source.Overlaps(prefix));
+            var isJudged = report.State != ServiceState.Stopped || received.IsRecent(0);
+            isRestricted |= isJudged && parts[false].Any(part => part.Source.Overlaps(prefix));
 
             // The reason may name a key of a hidden prefix.
             if (parts.Contains(false)) report = report with { Sources = [.. parts[true]], Reason = "" };

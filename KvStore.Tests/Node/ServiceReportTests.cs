@@ -82,12 +82,24 @@ internal sealed class ServiceReportTests
         Read("z/4001/x", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Dropping);
         Read("z/", ServiceReport.SilentAfterMs + 1).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Complete);
 
-        table.Expire(ReportTable.RetentionMs);
+        table.Expire(ReportTable.RetentionMs, isRevoked: _ => false);
         Read("", 0).Reports.Count.ShouldBe(kept + 2);
-        table.Expire(ReportTable.RetentionMs + 1);
+        table.Expire(ReportTable.RetentionMs + 1, isRevoked: _ => false);
         Read("", 0).Reports.ShouldBeEmpty();
 
         ServicesReply Read(string prefix, long nowMs) => table.Read(1, Reports.Source(prefix).Prefix, nowMs);
+    }
+
+    [TestCase(false, "old 1, old 2, new 3")]
+    [TestCase(true, "old 2, new 3")]
+    public void A_process_with_another_token_replaces_only_a_namesake_whose_token_is_revoked(bool isRevoked, string left)
+    {
+        var (table, first) = (new ReportTable(0), Reports.Of(1, "a/"));
+        Add(table, "old", first);
+        Add(table, "old", Reports.Of(2, "a/"));
+        Add(table, "new", first with { Process = first.Process with { Id = 3, StartedMs = 70_000 }, TimeMs = 70_000 });
+        table.Expire(ServiceReport.SilentAfterMs + 1, token => isRevoked && token == "old");
+        string.Join(", ", table.Read(1, [], 0).Reports.Select(one => $"{one.Token} {one.Report.Process.Id}")).ShouldBe(left);
     }
 
     [Test]

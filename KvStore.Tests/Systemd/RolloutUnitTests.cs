@@ -46,6 +46,10 @@ internal sealed class RolloutUnitTests
         Confirms(Deploy("3"), port: "3");
         _hosts[1].Run("test ! -e /var/cache/shop/crash");
 
+        // The services confirm the value that another writer puts back, but the script must not succeed.
+        const string Revert = "until [ \"$(kvctl get {shop}/env/PORT)\" = 9 ]; do :; done; kvctl put {shop}/env/PORT 3";
+        Expect($"({Revert}) > /dev/null & {Deploy("9")}", 10, "Confirmed");
+
         FreezeHost(_hosts[2]);
         foreach (var host in _hosts)
         {
@@ -58,7 +62,8 @@ internal sealed class RolloutUnitTests
         _hosts.Select(host => host.Run("systemctl show -P NRestarts shop")).ShouldAllBe(restarts => restarts == "0");
     }
 
-    private static string Deploy(string port) => $"cd /root; echo PORT={port} > shop.env; KVCTL_TOKEN_FILE=token ./deploy.sh";
+    private static string Deploy(string port, string script = "./deploy.sh") =>
+        $"cd /root; echo PORT={port} > shop.env; KVCTL_TOKEN_FILE=token {script}";
 
     private void FreezeHost(SystemdHost host)
     {
@@ -66,8 +71,11 @@ internal sealed class RolloutUnitTests
         Eventually.Holds(() => _hosts[0].Try("kvctl put {shop}/env/PORT 4").ExitCode == 0, what: "the failover ends");
         Expect($"{Services} --wait 50s --ignore-lost", 0, "host1 +current\n.*host2 +current\n.*host3 +silent");
         Expect(Services, 10, "(?s)host3 +silent.*--ignore-lost");
+
+        // No service has failed, so the script keeps its change.
+        Expect($"sed 's/--wait 1m/--wait 5s/' /root/deploy.sh > /root/brief.sh; {Deploy("6", "sh brief.sh")}", 1, "silent");
         host.Run("systemctl kill -s CONT shop kvd");
-        Confirms(Wait, port: "4");
+        Confirms(Wait, port: "6");
     }
 
     private void Confirms(string command, string port)

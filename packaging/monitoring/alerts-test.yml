@@ -365,6 +365,10 @@ tests:
         values: 0 0 0 2 0 2 2 2 2 0
       - series: kvd_services{job="kvd", instance="b", state="rejected"}
         values: 0 0 0 2 0 2 2 0 2 0
+      - series: kvd_services{job="kvd", instance="a", state="exited"}
+        values: 0 0 1 0 0 9 9 0 0 0
+      - series: kvd_services{job="kvd", instance="a", state="silent"}
+        values: 0 0 0 0 0 0 1 1 1 0
       - series: kvd_services_unsaved{job="kvd", instance="a"}
         values: 0x4 1x10
       - series: kvd_services_unsaved{job="kvd", instance="b"}
@@ -381,6 +385,15 @@ tests:
               action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
       - eval_time: 9m
         alertname: KvdServiceRejected
+      - eval_time: 4m
+        alertname: KvdServiceLost
+      - eval_time: 7m
+        alertname: KvdServiceLost
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: "Services of kvd keep failing, or have stopped reporting"
+              action: "'sudo kvctl services' shows their last reports. Check their hosts and their journals."
       - eval_time: 5m
         alertname: KvdServiceUnsaved
       - eval_time: 8m

@@ -189,6 +189,16 @@ groups:
           summary: "Services of {{ $labels.job }} that have rejected their values: {{ $value }}"
           action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
 
+      # One crash leaves an exited process for about 20 s, if the service restarts.
+      - alert: KvdServiceLost
+        expr: max by (job) (sum by (job, instance) (kvd_services{state=~"exited|silent"})) > 0
+        for: 2m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Services of {{ $labels.job }} keep failing, or have stopped reporting"
+          action: "'sudo kvctl services' shows their last reports. Check their hosts and their journals."
+
       - alert: KvdServiceUnsaved
         expr: max by (job) (kvd_services_unsaved) > 0
         for: 2m

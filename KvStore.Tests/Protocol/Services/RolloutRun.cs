@@ -97,7 +97,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         foreach (var node in _nodes)
         {
             if (HasFaults && node.DownUntil <= _now && Chance(_plan.Restarts)) Restart(node, _now + Pick(0, 2, 7));
-            if (_now % Interval == 0) node.Table.Expire(NowOf(node));
+            if (_now % Interval == 0) node.Table.Expire(NowOf(node), isRevoked: _ => false);
         }
 
         if (_now == Calm && Chance(.5)) Restart(_nodes[0], End);

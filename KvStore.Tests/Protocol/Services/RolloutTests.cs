@@ -55,6 +55,11 @@ internal sealed class RolloutTests
             .Problems.ShouldBe([RolloutProblem.OldNodes]);
     }
 
+    [TestCase(15_000, false)]
+    [TestCase(16_000, true)]
+    public void Old_nodes_end_a_wait_only_if_no_upgrade_has_just_ended(long nowMs, bool isFinal) =>
+        new Rollout(s_goal, 0).Judge(new([], [(0, ReportCoverage.Unsupported)]), nowMs).IsFinal.ShouldBe(isFinal);
+
     [TestCase(8UL, false, true, Description = "two commits in one update")]
     [TestCase(7UL, false, false, Description = "one batch")]
     [TestCase(8UL, true, false, Description = "a gap")]
@@ -81,6 +86,13 @@ internal sealed class RolloutTests
         reply.SeenBy(monitor, []).Reports.Select(one => (one.Report.Sources.Count, one.Report.Reason)).ShouldBe([(0, ""), (0, "")]);
         reply.SeenBy(monitor, s_goal.Prefix).Reports.ShouldBeEmpty("the monitor could probe for prefixes");
     }
+
+    [TestCase(ServiceState.Stopped, 15_000, true)]
+    [TestCase(ServiceState.Stopped, 15_001, false)]
+    [TestCase(ServiceState.Current, 15_001, true)]
+    public void A_service_of_a_wider_prefix_restricts_a_token_until_it_has_stopped(ServiceState state, long ageMs, bool restricts) =>
+        Reports.Reply(Reports.Of(1, "a") with { State = state }).Shifted(-ageMs)
+            .SeenBy(Reports.Reader("a/"), s_goal.Prefix).IsRestricted.ShouldBe(restricts);
 
     [TestCase("a/k", false, "a/", true)]
     [TestCase("a/k", false, "a/key", true)]

@@ -40,7 +40,7 @@ internal readonly ref struct ListServices(byte[] prefix) : IRequest<ListServices
         protected override void End()
         {
             ForgetAnswers();
-            var reply = ServicesReply.Merge(Answers).SeenBy(Context.Principal?.Token, prefix).Shifted(-NowMs);
+            var reply = ServicesReply.Merge(Answers).Shifted(-NowMs).SeenBy(Context.Principal?.Token, prefix);
             Context.Reply(FrameType.ServicesReply, reply.Encode);
         }
     }

@@ -53,7 +53,8 @@ internal sealed class ReportExchange(NodeContext node)
 
     private void Expire()
     {
-        lock (_gate) Table?.Expire(NowMs);
+        var tokens = node.Topology.Tokens ?? [];
+        lock (_gate) Table?.Expire(NowMs, name => name is not "" && !tokens.Any(token => token.Name == name));
     }
 
     /// <summary>A lost frame is not repeated, because the services repeat their reports.</summary>

@@ -75,11 +75,14 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
     }
 
     /// <summary>Removes old reports. Replaced ones go early, because a crash loop would exhaust the budget.</summary>
-    public void Expire(long nowMs)
+    /// <param name="isRevoked">Only the processes of a revoked token may have a successor with another token.</param>
+    public void Expire(long nowMs, Func<string, bool> isRevoked)
     {
         foreach (var (token, account) in _accounts)
         {
-            var obsolete = ReceivedReport.ReplacedAmong(account.Reports.Values, nowMs);
+            var obsolete = isRevoked(token)
+                ? ReplacedByAnyToken(token, account, nowMs)
+                : ReceivedReport.ReplacedAmong(account.Reports.Values, nowMs);
             obsolete.AddRange(account.Reports.Values.Where(received => nowMs - received.ArrivedMs > RetentionMs));
             foreach (var received in obsolete)
                 if (account.Reports.Remove(received.Report.Process.Id)) Charge(account, -BytesOf(received));
@@ -94,6 +97,15 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
         if (received is not { Report: { Process: var process } report }) return 0;
         var chars = process.Host.Length + process.Unit.Length + process.Program.Length + report.Reason.Length;
         return 350 + (3 * chars) + report.Sources.Sum(part => 80 + part.Source.Prefix.Length);
+    }
+
+    private List<ReceivedReport> ReplacedByAnyToken(string token, Account account, long nowMs)
+    {
+        var names = account.Reports.Values.Select(received => received.Name).ToHashSet();
+        var others = _accounts.Values.Where(other => other != account).SelectMany(other => other.Reports.Values)
+            .Where(received => names.Contains(received.Name)).Select(received => received with { Token = token });
+        return ReceivedReport.ReplacedAmong([.. account.Reports.Values, .. others], nowMs)
+            .FindAll(received => ReferenceEquals(received, account.Reports.GetValueOrDefault(received.Report.Process.Id)));
     }
 
     private void Charge(Account account, int bytes)

@@ -5,7 +5,7 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 
-/// <summary>Finds the services that have rejected their values, or cannot save them.</summary>
+/// <summary>Finds the services that have rejected their values, cannot save them, or are lost.</summary>
 internal static class ServiceDiagnosis
 {
     private const int MaxNames = 3;
@@ -34,6 +34,10 @@ internal static class ServiceDiagnosis
             yield return new(
                 $"Services that have rejected their values: {rejected}",
                 "'kvctl services' says why. Correct the change, or revert it with 'kvctl undo'.", IsRemark: true);
+        if (NamesOf(services.In(ServiceState.Exited).Concat(services.In(ServiceState.Silent))) is { } lost)
+            yield return new(
+                $"Services that have failed or stopped reporting: {lost}",
+                "'kvctl services' shows their last reports. Check their hosts and their journals.", IsRemark: true);
         if (NamesOf(services.Unsaved) is { } unsaved)
             yield return new(
                 $"Services that cannot write their fallback files: {unsaved}",

@@ -25,10 +25,11 @@ internal sealed class ServiceDiagnosisTests
     ]);
 
     [Test]
-    public void Only_recent_reports_of_running_services_are_named_and_only_as_remarks() =>
+    public void Rejected_lost_and_unsaved_services_are_named_and_only_as_remarks() =>
         ServiceDiagnosis.Of(s_mixed).Select(finding => (finding.What, finding.IsRemark)).ShouldBe(
         [
             ("Services that have rejected their values: bad on h", true),
+            ("Services that have failed or stopped reporting: crashed on h, gone on h", true),
             ("Services that cannot write their fallback files: full on h", true),
         ]);
 

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
@@ -24,6 +25,7 @@ internal sealed class ServicesCommandTests
 
         cluster.Send(2, FrameType.ServiceReport, Reports.Of(1, "a/").Encode);
         await ExpectAsync(ExitCode.Done, "shop.service  host1  current");
+        await ExpectAsync(ExitCode.Done, "1 service has reported the current values within the last");
         await ExpectAsync(ExitCode.Partial, "--min asks for 2", "--min", "2");
         await gateway.RunAsync("put", "a/k", "v");
         await ExpectAsync(ExitCode.Partial, "behind");
@@ -42,6 +44,16 @@ internal sealed class ServicesCommandTests
     }
 
     [Test]
+    public void A_confirmation_warns_of_a_service_that_it_does_not_cover()
+    {
+        var stopped = Reports.Reply(Reports.Of(2, "a/") with { State = ServiceState.Stopped }).Shifted(-60_000);
+        var verdict = new Rollout(new([])).Judge(ServicesReply.Merge([Reports.Reply(Reports.Of(1, "a/")), stopped]));
+        verdict.IsConfirmed.ShouldBeTrue();
+        new ServicesDocument(verdict, NodeNames.Numbers).Text().ShouldContain("Warning: 1 service has stopped");
+    }
+
+    [Test]
+    [Slow]
     public async Task Older_nodes_end_a_wait_and_get_no_frame_that_they_do_not_know()
     {
         await using var node = new ScriptedNode();
