@@ -17,7 +17,7 @@ usage: ./build.sh VERB [arguments]
                       run three nodes in one process (kvd dev): the native build if it is current, else a managed one
   quick NAME          run the tests whose full name contains NAME, without a native build
   test [--slow] [--filter EXPRESSION] [arguments]
-                      build everything and run the tests, except the slow tier; with --slow, run only the slow tier
+                      run the short tier of tests; with --slow, build the native executables and run the slow tier
   simulate [arguments]
                       run whole clusters under faults: [--seeds N] [--first S] [--seconds T] [--threads K] [--timeline] [--shrink] [--stop];
                       with --planted [NAME,...]: with bugs planted in a copy of the sources, which must be found
@@ -35,9 +35,10 @@ usage: ./build.sh VERB [arguments]
                       or hardware, which needs root; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                run the analyzers, and check the shell scripts and the Python and Node clients
+  docs                the manual as a site with offline search, in out/docs; a broken link fails it
   package [--client]  a .deb and an rpm in out, and the clients' packages in out/nuget and out/clients; with --client, only those
   image               out/kvd-VERSION-ARCHITECTURE.oci.tar: a container image from this machine's libraries, for podman and Docker
-  release             out/release: packages and archives for x86-64 and arm64, the clients' packages and a list of components, built twice and compared
+  release             out/release: packages and archives for x86-64 and arm64, the clients' packages, the manual and a list of components, built twice and compared
   clean               remove everything that was built
 EOF
 }
@@ -139,13 +140,12 @@ dev() {
   exec out/kvd dev "$@"
 }
 
-# Tests of real processes run the kvd that is built along: slower than a native one, but there in seconds.
 quick() {
   if [[ $# != 1 ]]; then usage >&2; exit 2; fi
   need_sdk
   phase "compiling the tests" packaging/compile.sh build KvStore.Tests
-  KVD_BINARY=$PWD/KvStore.Daemon/bin/Debug/net10.0/kvd \
-    exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
+  use_managed_kvd Debug
+  exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
 }
 
 simulate() {
@@ -248,6 +248,13 @@ lint() {
   done
 }
 
+docs() {
+  if [[ $# != 0 ]]; then usage >&2; exit 2; fi
+  need_manual_tools
+  packaging/manual/build.sh out/docs
+  say "built the manual: open out/docs/index.html"
+}
+
 package() {
   if [[ $* != '' && $* != --client ]]; then usage >&2; exit 2; fi
   need_sdk
@@ -286,6 +293,7 @@ release() {
   need lintian --no-install-recommends lintian
   need_rpm_tools
   need_python_module hatchling
+  need_manual_tools
   case $(uname -m) in
     x86_64) need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;;
     aarch64) need x86_64-linux-gnu-gcc gcc-x86-64-linux-gnu libc6-dev-amd64-cross ;;
@@ -333,6 +341,7 @@ case $verb in
   bench) bench "$@" ;;
   format) format "$@" ;;
   lint) lint ;;
+  docs) docs "$@" ;;
   package) package "$@" ;;
   image) image "$@" ;;
   release) release ;;

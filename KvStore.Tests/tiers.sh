@@ -10,7 +10,7 @@ run_group() {
   echo "<RunSettings><NUnit>$settings</NUnit></RunSettings>" > "$results.runsettings"
   # Status 8 means that no test matched, which a filter may cause in one of the groups.
   # Without write-xor-execute, the managed programs of the tests start sooner. Native programs do not read the variable.
-  DOTNET_EnableWriteXorExecute=0 KVD_BINARY=$PWD/out/kvd \
+  DOTNET_EnableWriteXorExecute=0 \
     dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
     --settings "$results.runsettings" --filter "TestCategory!=OldRelease&$filter" "$@" 2>&1 | tee "$results.log"
 }
@@ -73,6 +73,13 @@ print_failures() {
 # count FOLDER WORD: the sum of the lines "  WORD: N" with which the test runner ends.
 count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in seen && $1 == word { sum += $2 } END { print sum + 0 }' "$1"/*.log; }
 
+# use_managed_kvd CONFIGURATION: the kvd that is compiled with the tests. It runs slower than a native one.
+use_managed_kvd() {
+  KVD_BINARY=$PWD/KvStore.Daemon/bin/$1/net10.0/kvd
+  DOTNET_ROOT=$(packaging/dotnet-root.sh)
+  export KVD_BINARY DOTNET_ROOT
+}
+
 # Debug symbols take much of the native compiler's time, and are stripped from the executables anyway.
 build_for_tests() {
   if is_current; then return; fi
@@ -97,8 +104,8 @@ run_tests() {
     shift
   done
   need_sdk
-  need_linker
   need_or_skip need openssl openssl
+  if [[ $name == slow ]]; then export KVD_BINARY=$PWD/out/kvd; else use_managed_kvd Release; fi
   phase "compiling the sources" packaging/compile.sh build KvStore.Tests -c Release
   local results=$PWD/out/tests/$name in_memory status=0 unexpected=0 passed
   rm -rf "$results"
@@ -106,13 +113,15 @@ run_tests() {
 
   # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
   # may drop a filter of names that selects very many tests, and then runs all of them.
-  # The in-memory tests need neither out/kvd nor a quiet machine. So they get the CPU time that the rest leaves.
+  # The in-memory tests need neither a kvd nor a quiet machine. So they get the CPU time that the rest leaves.
   at_idle_priority run_group "$results" in-memory 3 "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
   in_memory=$!
   # A background job does not see Ctrl-C.
   trap 'for_background_processes kill -KILL' EXIT
-  if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
-  phase "compiling to native code" build_for_tests
+  if [[ $name == slow && $filter != TestCategory=InMemory ]]; then
+    need_slow_test_tools
+    phase "compiling to native code" build_for_tests
+  fi
   # At normal priority, they would disturb the real-time tests.
   can_lower_priority || wait "$in_memory" || status=$?
   run_group "$results" real-time 4 "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
@@ -127,9 +136,9 @@ run_tests() {
 
   print_slowest "$results"
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
-  if [[ $tier != TestCategory=Slow ]]; then
-    echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium,"
-    echo "systemd, containers and packaging. './build.sh test --slow' runs them."
+  if [[ $name == short ]]; then
+    echo "Left out: the native executables, almost all tests of real processes, most random seeds, upgrades, chaos, planted bugs,"
+    echo "timed fuzzing, Chromium, systemd, containers and packaging. './build.sh test --slow' runs them."
   fi
   skips "$results" | sed '1i == The skipped tests'
   if [[ -n ${KVD_ALLOWED_SKIPS:-} ]]; then

@@ -6,8 +6,8 @@ cd "$(dirname "$0")/.."
 # It builds in out/dev, so that a later build does not replace the files of a running cluster.
 packaging/compile.sh build KvStore.Daemon -c Release -p:PublishAot=false --artifacts-path out/dev
 
-# A script tells the program where the runtime is, because the SDK may be installed anywhere.
-root=$(dirname "$(dirname "$(dotnet --list-runtimes | sed -nE '$s/.*\[(.*)\]$/\1/p')")")
+# A script tells the program where the runtime is.
+root=$(packaging/dotnet-root.sh)
 for name in kvd kvctl; do
   printf '#!/bin/bash\nDOTNET_ROOT=%q exec %q "$@"\n' "$root" "$PWD/out/dev/bin/KvStore.Daemon/release/$name" > "out/dev/$name"
   chmod +x "out/dev/$name"

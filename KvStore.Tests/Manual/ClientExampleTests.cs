@@ -4,6 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Manual;
 
+[Slow]
 public sealed class ClientExampleTests
 {
     internal const string GuideOutput = """

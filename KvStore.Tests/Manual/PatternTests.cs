@@ -11,6 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Manual;
 
 /// <summary>The manual's patterns and recipes under contention, on real nodes.</summary>
+[Slow]
 internal sealed class PatternTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);

@@ -86,6 +86,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
+    [Slow]
     public void A_fast_delete_of_a_cold_key_blocks_no_other_write_and_reports_whether_it_existed()
     {
         using var cluster = WithFlushedKeys(3, out var cold, out var other);

@@ -41,6 +41,7 @@ internal sealed class LargeValueTests
 
     /// <summary>Each node reads one value, and knows the key of its next. So the page reaches up to the first of these keys.</summary>
     [Test]
+    [Slow]
     public void A_page_reaches_as_far_as_the_nodes_know()
     {
         using var cluster = Start(1);
@@ -117,6 +118,7 @@ internal sealed class LargeValueTests
     }
 
     [Test]
+    [Slow]
     public void Gets_whose_client_takes_no_answers_read_no_values()
     {
         using var cluster = Start(4, Options with { BlockCacheBytes = 8 * MiB });
@@ -162,6 +164,7 @@ internal sealed class LargeValueTests
 
     /// <summary>The log writes its own heads around the array that a value came in, while the value is sent on, applied and read.</summary>
     [Test]
+    [Slow]
     public void Large_values_are_the_same_on_every_node_and_in_every_log()
     {
         using var cluster = Start(6, Options with { MemTableBytes = 64 * MiB });
@@ -237,6 +240,7 @@ internal sealed class LargeValueTests
 
     /// <summary>The links carry 20 MB/s, and at most 64 MiB may wait for one. The other values are read only as that memory is freed.</summary>
     [Test]
+    [Slow]
     public void Answers_for_which_a_link_has_no_room_wait_for_it()
     {
         using var cluster = Start(3, Options with { WalSegmentBytes = 64 * MiB, WalRetentionBytes = 256 * MiB, MemTableBytes = 64 * MiB });

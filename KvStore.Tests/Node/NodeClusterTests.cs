@@ -78,6 +78,7 @@ internal sealed class NodeClusterTests
     }
 
     [Test]
+    [Slow]
     public void A_replica_behind_the_retained_log_catches_up_by_snapshot()
     {
         using var cluster = new SimCluster(11).Led();

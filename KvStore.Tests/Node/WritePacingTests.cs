@@ -27,6 +27,7 @@ internal sealed class WritePacingTests
     private static readonly string Value = new('v', 16 << 10);
 
     [Test]
+    [Slow]
     public void Writers_are_held_to_the_speed_of_the_flush_and_none_is_refused([Range(1, 2)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
@@ -81,6 +82,7 @@ internal sealed class WritePacingTests
     }
 
     [Test]
+    [Slow]
     public void A_replica_whose_disk_others_have_filled_takes_no_more_than_fits_into_its_WAL_and_catches_up([Range(1, 2)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, NoBallast).Led();

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Raft;
 internal sealed class PagedQueueTests
 {
     [Test]
+    [Slow]
     public void Equals_a_plain_list_and_takes_memory_for_what_is_in_it([Range(1, 10)] int seed)
     {
         var random = new Prng((ulong)seed);

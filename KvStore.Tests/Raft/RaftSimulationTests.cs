@@ -41,6 +41,7 @@ public sealed class RaftSimulationTests
     }
 
     [Test]
+    [Slow]
     public void A_group_that_moves_repeatedly_and_loses_nodes_ends_on_its_target_nodes()
     {
         var (moves, lost) = (0, 0);

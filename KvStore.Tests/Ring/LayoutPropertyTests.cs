@@ -12,6 +12,7 @@ internal sealed class LayoutPropertyTests
     private const int Steps = 25;
 
     [Test]
+    [Slow]
     public void After_every_change_the_bounds_and_the_spread_hold_and_placing_again_moves_nothing()
     {
         var seeds = int.TryParse(Environment.GetEnvironmentVariable("KVD_SIM_SEEDS"), out var many) ? many : 60;

@@ -144,6 +144,7 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
+    [Slow]
     public void A_halted_replica_takes_no_more_log_than_its_memory_may_hold_and_still_comes_back()
     {
         using var cluster = Started(11);
@@ -372,6 +373,7 @@ internal sealed class CorruptReplicaTests
 
     /// <summary>It stores nothing while it is replaced, and this takes ten seconds here.</summary>
     [Test]
+    [Slow]
     public void When_another_replica_fails_a_corrupt_one_is_not_replaced_any_longer()
     {
         using var cluster = Started(28, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20, MemTableBytes = 64 << 20, MoveRate = 1 << 20 });

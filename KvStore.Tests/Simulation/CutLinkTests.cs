@@ -91,6 +91,7 @@ internal sealed class CutLinkTests
     }
 
     [Test]
+    [Slow]
     public void The_node_between_the_ends_leads_what_both_led_until_the_link_is_restored([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led(12 * Second);

@@ -20,6 +20,7 @@ internal sealed class GcHorizonTests
     private static NodeOptions SmallOptions => SimCluster.SmallOptions with { GcHorizonIntervalMs = 2_000, TombstoneMs = TombstoneMs, ScrubIntervalMs = 5_000 };
 
     [Test]
+    [Slow]
     public void Deletions_and_expired_records_give_their_space_back([Values(1, 2)] int seed, [Values] bool expires)
     {
         using var cluster = Started((ulong)seed);
@@ -150,6 +151,7 @@ internal sealed class GcHorizonTests
 
     /// <summary>Half a minute stands for the seven days that the others wait, so the node is away for more than a month.</summary>
     [Test]
+    [Slow]
     public void A_hundred_thousand_keys_are_deleted_while_a_node_is_away_for_a_month()
     {
         const int keys = 100_000;

@@ -82,6 +82,7 @@ public sealed class OldDiskTests
     /// histories without saying so.
     /// </summary>
     [Test]
+    [Slow]
     public void Nodes_that_have_committed_different_entries_do_not_continue_together([Range(1, 4)] int seed, [Values(0, 1, 10)] int secondsOfWrites)
     {
         // A replica that is replaced by a snapshot compares no entries.

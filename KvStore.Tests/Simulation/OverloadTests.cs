@@ -15,6 +15,7 @@ internal sealed class OverloadTests
     [TestCase(2, WriteMode.Strong)]
     [TestCase(5, WriteMode.Strong)]
     [TestCase(5, WriteMode.Fast)]
+    [Slow]
     public void Only_the_excess_of_the_heaviest_client_is_refused(int factor, WriteMode mode)
     {
         const int seconds = 9;
@@ -51,6 +52,7 @@ internal sealed class OverloadTests
 
     [TestCase(1 << 10, 300)]
     [TestCase(256 << 10, 2)]
+    [Slow]
     public void A_light_client_passes_fifty_heavy_flows(int bytes, int perSecond)
     {
         using var cluster = WithSyncs(2 * SyncMs, 2 * SyncMs, 2 * SyncMs);
@@ -86,6 +88,7 @@ internal sealed class OverloadTests
     [TestCase(true, 2, 40)]
     [TestCase(false, 2, 1)]
     [TestCase(false, 1, 1)]
+    [Slow]
     public void A_heavy_client_leaves_memory_for_a_light_one_during_a_long_flush(bool onPrimary, int onFollowers, int flows)
     {
         const int seconds = 30;
@@ -177,6 +180,7 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    [Slow]
     public void Disks_whose_latency_rises_during_an_overload_keep_their_capacity()
     {
         const int factor = 6;
@@ -209,6 +213,7 @@ internal sealed class OverloadTests
 
     [TestCase(2_000, 0, Description = "a majority whose syncs take seconds")]
     [TestCase(2, 600, Description = "distant sites")]
+    [Slow]
     public void Latency_is_no_overload(int syncMs, int roundTripMs)
     {
         using var cluster = WithSyncs(syncMs, syncMs, syncMs);

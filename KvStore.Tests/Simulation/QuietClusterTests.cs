@@ -47,6 +47,7 @@ internal sealed class QuietClusterTests
     }
 
     [Test]
+    [Slow]
     public void A_few_expiring_keys_do_not_rewrite_the_store()
     {
         using var cluster = new SimCluster(1, 3, 16, Options).Led();

@@ -15,6 +15,7 @@ internal sealed class RaftSnapshotTests
     private const int ValueBytes = 60_000;
 
     [Test]
+    [Slow]
     public void A_node_receives_two_snapshots_at_a_time_and_no_faster_than_the_move_rate()
     {
         using var cluster = Started(moveRate: 1 << 20, out var bytes);
@@ -52,6 +53,7 @@ internal sealed class RaftSnapshotTests
     }
 
     [Test]
+    [Slow]
     public void A_node_without_disk_space_gets_no_snapshot_and_the_report_says_so()
     {
         using var cluster = Started(moveRate: 64 << 20, out _);
@@ -131,6 +133,7 @@ internal sealed class RaftSnapshotTests
     /// The rate limit of snapshots makes both sides wait after each part. With a whole value in one part, each would take the other for dead.
     /// </summary>
     [Test]
+    [Slow]
     public void Large_values_arrive_however_slow_snapshots_are()
     {
         var options = new NodeOptions { Shards = 1, WalSegmentBytes = 16 << 20, WalRetentionBytes = 32 << 20, MemTableBytes = 4 << 20, MoveRate = 1 << 20 };
@@ -171,6 +174,7 @@ internal sealed class RaftSnapshotTests
     }
 
     [Test]
+    [Slow]
     public void A_node_that_is_down_for_long_gets_its_snapshots_when_it_is_back()
     {
         using var cluster = Started(moveRate: 64 << 20, out _, records: 0);

@@ -53,6 +53,7 @@ internal sealed class RetentionTests
     }
 
     [Test]
+    [Slow]
     public void A_full_disk_gets_the_space_of_the_history_back_once_the_upgrade_is_final()
     {
         using var cluster = WithHistory(SmallReserve with { FeatureLevel = 2 });

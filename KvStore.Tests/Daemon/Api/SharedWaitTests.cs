@@ -161,6 +161,7 @@ internal sealed class SharedWaitTests : IDisposable
     }
 
     [Test]
+    [Slow]
     public async Task The_watch_and_its_memory_end_after_the_last_client_has_left()
     {
         using (await _one.BeginAsync(Request("one", (await _one.SendAsync(List)).ETag))) await AwaitParkedAsync(1);

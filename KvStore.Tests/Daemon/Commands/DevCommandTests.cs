@@ -17,6 +17,7 @@ namespace KvStore.Tests.Daemon.Commands;
 public sealed class DevCommandTests
 {
     [Test]
+    [Slow]
     public void A_busy_port_is_answered_with_an_option_that_dev_has()
     {
         using var busy = new TcpListener(IPAddress.Loopback, 0);

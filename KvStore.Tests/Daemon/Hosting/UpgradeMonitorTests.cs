@@ -30,6 +30,7 @@ public sealed class UpgradeMonitorTests
     }
 
     [Test]
+    [Slow]
     public void The_new_program_tries_the_configuration_of_this_one()
     {
         var file = Path.GetTempFileName();

@@ -31,6 +31,7 @@ public sealed class PeerLinksTests
     }
 
     [Test]
+    [Slow]
     public void Members_that_come_are_linked_and_those_that_go_are_cut_off()
     {
         Node[] three = [Make(101), Make(205), Make(310)];

@@ -19,6 +19,7 @@ internal sealed class BurstTests
     [TestCase(20_000, 1_300, WriteMode.Strong)]
     [TestCase(20_000, 1_300, WriteMode.Fast)]
     [TestCase(1_000_000, 26, WriteMode.Strong)]
+    [Slow]
     public void A_burst_of_three_seconds_waits_and_a_light_client_passes_it(int bytes, int count, WriteMode mode)
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
@@ -33,6 +34,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void More_transactions_than_latches_wait_for_their_turn()
     {
         using var etcd = new EtcdCluster();
@@ -48,6 +50,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void A_closed_loop_that_waits_a_second_is_no_overload()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
@@ -79,6 +82,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void Large_values_leave_a_light_client_room_in_the_queue()
     {
         var options = Options with { MemoryDivisor = 4, MaxGroupUncommittedBytes = 1 << 20, MemTableBytes = 64 << 20 };
@@ -133,6 +137,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void A_stall_of_all_disks_refuses_no_write_that_can_still_finish(
         [Values(3_000, 3_500, 4_000)] int stallMs, [Values(200, 4_000, 40_000)] int bytes, [Values(1UL, 2UL)] ulong seed)
     {

@@ -44,6 +44,7 @@ internal sealed class OverloadCauseTests
     }
 
     [Test]
+    [Slow]
     public void A_hung_flush_throttles_writes_and_then_stalls_them()
     {
         using var cluster = new SimCluster(1).Led(2_000 * Ms);
@@ -72,6 +73,7 @@ internal sealed class OverloadCauseTests
     }
 
     [Test]
+    [Slow]
     public void Large_writes_overload_the_link_to_the_primary()
     {
         using var cluster = WithSyncs(2, 2, 2);

@@ -53,13 +53,17 @@ internal sealed class EtcdDataTests
     [Test]
     public async Task The_expiry_of_a_lease_deletes_its_keys_in_one_revision()
     {
-        using var stream = (await _etcd.WatchAsync(Watch("leased/*"))).Stream;
-        var lease = await _etcd.GrantAsync(ttl: 5);
-        await _etcd.SendAsync(new TxnRequest { Success = { Op(Put("leased/a", "1", lease)), Op(Put("leased/b", "2", lease)) } });
+        // After an election, a lease has a grace of five election timeouts. The fixture's would take 50 s.
+        using var cluster = new KvdCluster(ClusterOptions.Etcd with { HasFailover = true });
+        using var etcd = cluster.Etcd();
+        await etcd.PutAsync("up");
+        using var stream = (await etcd.WatchAsync(Watch("leased/*"))).Stream;
+        var lease = await etcd.GrantAsync(ttl: 5);
+        await etcd.SendAsync(new TxnRequest { Success = { Op(Put("leased/a", "1", lease)), Op(Put("leased/b", "2", lease)) } });
         var events = await stream.EventsAsync(4);
         events.Texts().ShouldBe(["leased/a=1", "leased/b=2", "-leased/a", "-leased/b"]);
         events[3].Kv.ModRevision.ShouldBe(events[2].Kv.ModRevision);
-        (await _etcd.RenewAsync(lease)).ShouldBe(0);
+        (await etcd.RenewAsync(lease)).ShouldBe(0);
     }
 
     [Test]

@@ -3,6 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Qualification.Overload;
 
+[Slow]
 internal sealed class NativeWriterTests
 {
     /// <summary><see cref="OverloadScene"/> does this. It would deadlock if it resumed in the receive loop.</summary>

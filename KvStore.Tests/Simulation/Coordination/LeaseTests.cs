@@ -110,6 +110,7 @@ internal sealed class LeaseTests
     }
 
     [Test]
+    [Slow]
     public void Throttled_writes_cost_no_lock()
     {
         using var scene = new CoordinationScene();

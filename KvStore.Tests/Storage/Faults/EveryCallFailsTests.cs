@@ -55,6 +55,7 @@ public sealed class EveryCallFailsTests
     public void Orphan(int errno) => FailEverySite(Recordings.Orphan, errno, call => new OrphanWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]
+    [Slow]
     public void Inspection(int errno) => FailEverySite(Recordings.Inspection, errno, call => new InspectionWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]

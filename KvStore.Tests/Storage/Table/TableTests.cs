@@ -60,6 +60,7 @@ public sealed class TableTests
 
     /// <summary>Every byte of a table is covered by a checksum: whichever is changed, reading everything says so, with the file's name.</summary>
     [Test]
+    [Slow]
     public void A_flipped_bit_anywhere_is_detected()
     {
         var disk = NewDisk();

@@ -65,6 +65,7 @@ public sealed class ClusterCommandTests
     }
 
     [Test]
+    [Slow]
     public async Task Status_lists_a_silent_node_and_ends_with_10()
     {
         await using var cluster = new ThreeNodes();

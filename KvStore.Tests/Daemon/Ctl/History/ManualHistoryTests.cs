@@ -138,6 +138,7 @@ internal sealed class ManualHistoryTests
     }
 
     [Test]
+    [Slow]
     public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values([Values(4, 5)] byte level)
     {
         await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = level });

@@ -120,6 +120,7 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task The_end_of_a_policy_deletes_its_own_changes_and_leaves_the_inherited_ones([Values] bool isForAll)
     {
         await using var scene = UndoScene.Manual();
@@ -153,6 +154,7 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task Disabling_a_history_shortens_only_that_of_its_prefix()
     {
         await using var scene = UndoScene.Manual();
