@@ -36,22 +36,14 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
     public ReceivedReport Shifted(long byMs) => this with { ArrivedMs = ArrivedMs + byMs };
 
     /// <summary>Returns the reports that no longer matter: they are not recent, and a later process has their name.</summary>
-    public static List<ReceivedReport> ReplacedAmong(IReadOnlyCollection<ReceivedReport> reports, long nowMs)
+    /// <param name="isRevoked">Whether a report's token is revoked. Only then may its successor have another token.</param>
+    public static List<ReceivedReport> ReplacedAmong(
+        IReadOnlyCollection<ReceivedReport> reports, long nowMs, Func<ReceivedReport, bool> isRevoked)
     {
-        var replaced = new List<ReceivedReport>();
-        if (reports.All(report => report.IsRecent(nowMs))) return replaced;
-        foreach (var namesakes in reports.GroupBy(report => (report.Token, report.Name)))
-        {
-            var newest = namesakes.MaxBy(report => report.StartedMs)!;
-            foreach (var ofBoot in namesakes.GroupBy(report => report.Report.Process.Boot))
-            {
-                var newestOfBoot = ofBoot.MaxBy(report => report.Report.Process.StartedMs)!;
-                replaced.AddRange(ofBoot.Where(old =>
-                    !old.IsRecent(nowMs) && (old.IsBeforeStartOf(newestOfBoot) || old.IsBeforeStartOf(newest))));
-            }
-        }
-
-        return replaced;
+        if (reports.All(report => report.IsRecent(nowMs))) return [];
+        var withinToken = reports.GroupBy(report => (report.Token, report.Name)).SelectMany(Predecessors);
+        var acrossTokens = reports.GroupBy(report => report.Name).SelectMany(Predecessors).Where(isRevoked);
+        return [.. withinToken.Concat(acrossTokens).Where(old => !old.IsRecent(nowMs))];
     }
 
     /// <summary>Whether this report was certainly made before the other process started.</summary>
@@ -74,6 +66,16 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
 
     public static ReceivedReport Read(ref WireReader reader) =>
         new(reader.ReadString(), reader.ReadUInt64(), -reader.ReadUInt32(), ServiceReport.Read(ref reader));
+
+    private static IEnumerable<ReceivedReport> Predecessors(IEnumerable<ReceivedReport> namesakes)
+    {
+        var newest = namesakes.MaxBy(report => report.StartedMs)!;
+        return namesakes.GroupBy(report => report.Report.Process.Boot).SelectMany(ofBoot =>
+        {
+            var newestOfBoot = ofBoot.MaxBy(report => report.Report.Process.StartedMs)!;
+            return ofBoot.Where(old => old.IsBeforeStartOf(newestOfBoot) || old.IsBeforeStartOf(newest));
+        });
+    }
 
     private bool SharesClockWith(ReceivedReport other) => Report.Process.Boot == other.Report.Process.Boot;
 }

@@ -11,7 +11,7 @@ namespace KvStore.Protocol.Services;
 /// </summary>
 internal readonly record struct RecordDigest(UInt128 Value)
 {
-    /// <summary>The digest of a service that has no records from the cluster. It equals that of no set.</summary>
+    /// <summary>The digest of a service that has no records from the cluster. It differs from every real digest.</summary>
     public static RecordDigest Unknown => default;
 
     /// <param name="records">All records of a source, as a scan or a watch gives them.</param>

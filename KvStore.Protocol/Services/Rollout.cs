@@ -42,7 +42,10 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
             _reports[received.Key] = received.Shifted(askedMs);
         }
 
-        foreach (var replaced in ReceivedReport.ReplacedAmong(_reports.Values, _nowMs))
+        // Only the nodes know which tokens are revoked. They show it by no longer listing a replaced process.
+        var listed = reply.Reports.Select(received => received.Key).ToHashSet();
+        bool IsUnlisted(ReceivedReport received) => listed.Count > 0 && !listed.Contains(received.Key);
+        foreach (var replaced in ReceivedReport.ReplacedAmong(_reports.Values, _nowMs, IsUnlisted))
         {
             _reports.Remove(replaced.Key);
             _confirmed.Remove(replaced.Key);

@@ -48,6 +48,17 @@ internal sealed class RolloutTests
     }
 
     [Test]
+    public void A_wait_accepts_a_successor_with_another_token_once_the_nodes_do()
+    {
+        var (rollout, first) = (new Rollout(s_goal, 0), Reports.Of(1, "a/"));
+        var next = first with { Process = first.Process with { Id = 2, StartedMs = 70_000 }, TimeMs = 80_000 };
+        var (revoked, successor) = (ReceivedReport.Of("old", first, -20_000), Reports.Reply(next));
+        rollout.Judge(successor with { Reports = [revoked, .. successor.Reports] }, 2_000)
+            .Problems.ShouldBe([RolloutProblem.Lost]);
+        rollout.Judge(successor, 3_000).IsConfirmed.ShouldBeTrue();
+    }
+
+    [Test]
     public void One_old_node_prevents_a_confirmation()
     {
         var reply = Reports.Reply(Reports.Of(1, "a/"));

@@ -15,7 +15,7 @@ internal sealed class DroppedPrefixes
 
     public void Add(byte[] prefix, long nowMs)
     {
-        _droppedMs[prefix[..Math.Min(prefix.Length, MaxPrefixBytes)]] = nowMs;
+        _droppedMs[prefix.AsSpan(0, Math.Min(prefix.Length, MaxPrefixBytes)).ToArray()] = nowMs;
         if (_droppedMs.Count <= AccessToken.MostPrefixes) return;
 
         // The two most similar prefixes become their common one, so that a flood does not affect unrelated prefixes.

@@ -75,17 +75,19 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
     }
 
     /// <summary>Removes old reports. Replaced ones go early, because a crash loop would exhaust the budget.</summary>
-    /// <param name="isRevoked">Only the processes of a revoked token may have a successor with another token.</param>
+    /// <param name="isRevoked">Takes the name of a token.</param>
     public void Expire(long nowMs, Func<string, bool> isRevoked)
     {
+        var all = _accounts.Values.SelectMany(account => account.Reports.Values).ToList();
+        var obsolete = ReceivedReport.ReplacedAmong(all, nowMs, received => isRevoked(received.Token));
+        foreach (var received in obsolete.Concat(all.Where(received => nowMs - received.ArrivedMs > RetentionMs)))
+        {
+            var account = _accounts[received.Token];
+            if (account.Reports.Remove(received.Report.Process.Id)) Charge(account, -BytesOf(received));
+        }
+
         foreach (var (token, account) in _accounts)
         {
-            var obsolete = isRevoked(token)
-                ? ReplacedByAnyToken(token, account, nowMs)
-                : ReceivedReport.ReplacedAmong(account.Reports.Values, nowMs);
-            obsolete.AddRange(account.Reports.Values.Where(received => nowMs - received.ArrivedMs > RetentionMs));
-            foreach (var received in obsolete)
-                if (account.Reports.Remove(received.Report.Process.Id)) Charge(account, -BytesOf(received));
             account.Dropped.Expire(nowMs);
             if (account is { Reports.Count: 0, Dropped.IsEmpty: true }) _accounts.Remove(token);
         }
@@ -97,15 +99,6 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
         if (received is not { Report: { Process: var process } report }) return 0;
         var chars = process.Host.Length + process.Unit.Length + process.Program.Length + report.Reason.Length;
         return 350 + (3 * chars) + report.Sources.Sum(part => 80 + part.Source.Prefix.Length);
-    }
-
-    private List<ReceivedReport> ReplacedByAnyToken(string token, Account account, long nowMs)
-    {
-        var names = account.Reports.Values.Select(received => received.Name).ToHashSet();
-        var others = _accounts.Values.Where(other => other != account).SelectMany(other => other.Reports.Values)
-            .Where(received => names.Contains(received.Name)).Select(received => received with { Token = token });
-        return ReceivedReport.ReplacedAmong([.. account.Reports.Values, .. others], nowMs)
-            .FindAll(received => ReferenceEquals(received, account.Reports.GetValueOrDefault(received.Report.Process.Id)));
     }
 
     private void Charge(Account account, int bytes)
