@@ -36,7 +36,8 @@ note_origin() {
   local origins=KvStore.Bench/Results/origins.tsv cores=cores processor others peers
   if grep -qw hypervisor /proc/cpuinfo; then cores="virtual cores"; fi
   processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
-  peers="etcd $(version etcd --version), Redis $(version redis-server --version)"
+  peers="etcd $(version etcd --version)"
+  if command -v redis-server > /dev/null; then peers+=", Redis $(version redis-server --version)"; fi
   others=$(grep -v "^$1" "$origins")
   printf '%s\n%s\t%s\t%s\t%s\n' "$others" "$1" "$(packaging/version.sh)" "$(nproc) $cores ($processor)" "$peers" |
     LC_ALL=C sort > "$origins"
