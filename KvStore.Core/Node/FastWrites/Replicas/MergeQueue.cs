@@ -16,8 +16,8 @@ namespace KvStore.Core.Node.FastWrites.Replicas;
 /// </summary>
 /// <remarks>
 /// A message is always the front of the list (<see cref="MergeBatch"/>), and the next one follows when all of it is merged. The mark that a merge leaves
-/// covers everything before it. Merges cannot be refused as client writes are, so the size of the messages limits them:
-/// each has about as much as the cluster has merged within one target wait.
+/// covers everything before it. Merges cannot be refused as client writes are, so the size of the messages limits them.
+/// That limit grows while a message is merged within the target wait, and shrinks while it takes longer.
 /// </remarks>
 internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList writes)
 {

@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Services.Watching;
 /// <summary>Gives a command that follows records its reporter, and reports how it ends.</summary>
 internal static class ReportedRun
 {
-    /// <param name="run">Returns the exit status. It reports an end that is a failure, unless it throws.</param>
+    /// <param name="run">Returns the exit status. It reports a failed exit itself. This method reports exceptions.</param>
     public static async Task<int> RunAsync(
         IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ServiceReporter, Task<int>> run)
     {
@@ -33,7 +33,7 @@ internal static class ReportedRun
         }
     }
 
-    /// <summary>A message may quote age, so it stays on the host.</summary>
+    /// <summary>An error of the program `age` may contain a secret, so messages stay on the host.</summary>
     private static string ReasonOf(Exception failure) => failure switch
     {
         CannotRunException => "cannot start the program",
