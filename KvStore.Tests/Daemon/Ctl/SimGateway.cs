@@ -51,6 +51,7 @@ internal sealed class SimGateway : IAsyncDisposable
 
         ScriptedReply Forward(FrameType type, byte[] body, Author? author = null)
         {
+            BeforeRequest?.Invoke(type);
             if (type == FrameType.Write) LastStamp = author?.Stamp ?? LastStamp;
             if (type == FrameType.Write) Interfere();
             if (type == FrameType.Write && BeforeWrite?.Invoke() is { } refusal) return refusal;
@@ -83,6 +84,9 @@ internal sealed class SimGateway : IAsyncDisposable
 
     /// <summary>Runs once: while kvctl waits for an answer, or before its first write.</summary>
     public Action? Meanwhile { get; set; }
+
+    /// <summary>Runs before each request of kvctl. No other request advances the time in between.</summary>
+    public Action<FrameType>? BeforeRequest { get; set; }
 
     /// <summary>Runs before each write of kvctl, and may answer in the place of the cluster.</summary>
     public Func<ScriptedReply?>? BeforeWrite { get; set; }

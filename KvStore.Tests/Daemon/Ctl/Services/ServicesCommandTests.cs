@@ -23,17 +23,29 @@ internal sealed class ServicesCommandTests
         gateway.Advance(16_000);
         await ExpectAsync(ExitCode.Partial, "no running service reports for 'a/'");
 
-        cluster.Send(2, FrameType.ServiceReport, Reports.Of(1, "a/").Encode);
+        // A watch of kvctl may leave a poll behind, which lets the simulated time pass. So the service keeps reporting.
+        var sequence = 0UL;
+        BeforeEachQuery(() =>
+            cluster.Send(2, FrameType.ServiceReport, (Reports.Of(1, "a/") with { Sequence = ++sequence }).Encode));
         await ExpectAsync(ExitCode.Done, "shop.service  host1  current");
         await ExpectAsync(ExitCode.Done, "1 service has reported the current values within the last");
         await ExpectAsync(ExitCode.Partial, "--min asks for 2", "--min", "2");
         await gateway.RunAsync("put", "a/k", "v");
         await ExpectAsync(ExitCode.Partial, "behind");
 
-        cluster.Crash(2);
-        cluster.Crash(3);
-        gateway.Advance(16_000);
+        BeforeEachQuery(() =>
+        {
+            gateway.BeforeRequest = null;
+            cluster.Crash(2);
+            cluster.Crash(3);
+            cluster.World.RunFor(16_000_000_000);
+        });
         await ExpectAsync(ExitCode.Partial, "no majority of the nodes answers (missing: sim2 and sim3)");
+
+        void BeforeEachQuery(Action action) => gateway.BeforeRequest = type =>
+        {
+            if (type == FrameType.Services) action();
+        };
 
         async Task ExpectAsync(int status, string text, params string[] options)
         {
