@@ -103,6 +103,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
+    [Slow]
     public void A_fast_delete_sees_what_was_acknowledged_before_the_disk_answered()
     {
         using var cluster = WithFlushedKeys(4, out var cold, out _);
@@ -157,6 +158,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
+    [Slow]
     public void A_parked_leader_refuses_writes_before_its_log_fills_the_memory()
     {
         using var cluster = WithFlushedKeys(7, out var cold, out var other);

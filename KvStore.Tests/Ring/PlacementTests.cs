@@ -21,6 +21,7 @@ public sealed class PlacementTests
             Math.Min(4096, Clusters.EnoughPartitions(count) << doubling));
 
     [Test]
+    [Slow]
     public void Three_to_fifty_equal_nodes_stay_within_the_caps_and_a_join_moves_little()
     {
         for (var nodes = 3; nodes < 50; nodes++)
@@ -36,6 +37,7 @@ public sealed class PlacementTests
     }
 
     [Test]
+    [Slow]
     public void Growing_one_by_one_to_fifty_nodes_stays_within_the_bounds_at_every_step()
     {
         var placement = Placement.Place(Clusters.Of(3), 1024);

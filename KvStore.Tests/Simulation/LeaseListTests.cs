@@ -55,6 +55,7 @@ internal sealed class LeaseListTests
     }
 
     [Test]
+    [Slow]
     public void Leases_with_many_keys_take_several_pages()
     {
         using var cluster = new SimCluster(1).Led(3 * Second);

@@ -146,6 +146,7 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    [Slow]
     public void Primaries_fail_back_only_after_the_disks_have_caught_up()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
@@ -227,6 +228,7 @@ internal sealed class OverloadTests
     }
 
     [Test]
+    [Slow]
     public void A_stall_of_all_disks_is_no_overload()
     {
         using var cluster = WithSyncs(2, 2, 2);

@@ -66,6 +66,7 @@ internal sealed class QuietClusterTests
     }
 
     [Test]
+    [Slow]
     public void The_block_cache_follows_the_tables()
     {
         using var cluster = new SimCluster(1, 3, 16, Options with { BlockCacheBytes = 128 << 20 }).Led();

@@ -134,6 +134,7 @@ internal sealed class TopologyChangeTests
 
     /// <summary>The new node makes the next topology, and cannot know since when the old one has been silent.</summary>
     [Test]
+    [Slow]
     public void A_dead_node_is_replaced_although_its_successor_never_received_its_heartbeats([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { MoveRate = 1 << 20 }).Led();

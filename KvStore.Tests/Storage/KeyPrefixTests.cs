@@ -11,6 +11,7 @@ namespace KvStore.Tests.Storage;
 internal sealed class KeyPrefixTests
 {
     [Test]
+    [Slow]
     public void Listings_agree_with_a_model([Range(1, 6)] int seed)
     {
         using var sim = new SimEngine((ulong)seed);

@@ -88,6 +88,7 @@ internal sealed class ApiListenerTests
     }
 
     [Test]
+    [Slow]
     public async Task Large_bodies_beyond_the_memory_get_429_small_ones_pass_and_a_close_frees_it()
     {
         var (uploads, statuses) = (new List<Socket>(), new List<string>());
@@ -254,6 +255,7 @@ internal sealed class ApiListenerTests
     }
 
     [Test]
+    [Slow]
     public async Task A_lock_that_is_granted_while_its_waiter_leaves_is_released()
     {
         await PlayLockAsync(_api.SendAsync("POST /v1/locks/k"), 412);

@@ -80,6 +80,7 @@ internal sealed class DataPortApiTests : IDisposable
         (await AskAsync($"{Secret}GET /v1/whoami {LastHead}\r\n", "http/1.1")).ShouldNotContain("HTTP/1.1");
 
     [Test]
+    [Slow]
     public async Task A_connection_takes_a_slot_until_its_token_is_revoked()
     {
         var idle = AskAsync(Secret);

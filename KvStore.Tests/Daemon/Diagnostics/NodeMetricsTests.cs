@@ -316,6 +316,7 @@ public sealed class NodeMetricsTests
 
     /// <summary>Some series are taken away and set again at each scrape.</summary>
     [Test]
+    [Slow]
     public async Task Scrapes_at_the_same_time_are_all_complete()
     {
         _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = HealthSamples.Healthy });

@@ -257,6 +257,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
+    [Slow]
     public async Task A_stalled_large_frame_loses_its_memory_to_others()
     {
         var refused = new TaskCompletionSource<ulong>(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -68,6 +68,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void A_deletion_does_not_overtake_the_waiting_puts_of_its_client()
     {
         using var cluster = WithSyncs(SyncMs, SyncMs, SyncMs);
@@ -153,6 +154,7 @@ internal sealed class BurstTests
     }
 
     [Test]
+    [Slow]
     public void A_partition_whose_followers_hang_does_not_stop_the_others_of_its_shard()
     {
         using var cluster = new SimCluster(1, 5, 64, Options).Led(12_000 * Ms);

@@ -59,6 +59,7 @@ internal sealed class OverloadCauseTests
     }
 
     [Test]
+    [Slow]
     public void A_node_that_is_cut_off_limits_its_detached_writes()
     {
         using var cluster = new SimCluster(1, 3, 16, Options with { MemoryDivisor = 16 }).Led(2_000 * Ms);
@@ -91,6 +92,7 @@ internal sealed class OverloadCauseTests
     }
 
     [Test]
+    [Slow]
     public void Fast_deletions_wait_for_a_disk_that_does_not_read()
     {
         using var cluster = new SimCluster(1, 3, 16, blockCacheBytes: 0).Led(2_000 * Ms);

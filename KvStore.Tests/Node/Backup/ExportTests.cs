@@ -18,6 +18,7 @@ public sealed class ExportTests
 
     /// <summary>Whichever node is asked, also for the parts that follow.</summary>
     [Test]
+    [Slow]
     public void A_copy_shows_a_partition_as_of_one_moment([Range(1, 3)] int asked)
     {
         using var cluster = Filled();

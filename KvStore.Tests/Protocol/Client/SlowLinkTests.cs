@@ -12,6 +12,7 @@ namespace KvStore.Tests.Protocol.Client;
 public sealed class SlowLinkTests
 {
     [Test]
+    [Slow]
     public async Task A_distant_node_is_not_taken_for_a_silent_one()
     {
         await using var node = new StubNode(1, request => request.Found([1], 1));

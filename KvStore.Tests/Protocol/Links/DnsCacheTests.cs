@@ -17,6 +17,7 @@ public sealed class DnsCacheTests
     private static readonly IPAddress s_other = IPAddress.Parse("127.0.0.2");
 
     [Test]
+    [Slow]
     public async Task The_lookup_does_not_count_against_the_timeout()
     {
         await using var node = new StubNode(3, _ => { });

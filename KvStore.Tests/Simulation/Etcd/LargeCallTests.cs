@@ -110,6 +110,7 @@ internal sealed class LargeCallTests
     }
 
     [Test]
+    [Slow]
     public void A_lease_takes_ten_thousand_keys_and_ends_them_in_one_revision()
     {
         using var etcd = new EtcdCluster(SimCluster.SmallOptions);

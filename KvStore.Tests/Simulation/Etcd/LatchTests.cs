@@ -59,6 +59,7 @@ internal sealed class LatchTests
     }
 
     [Test]
+    [Slow]
     public void Excess_transactions_on_one_key_are_refused_and_none_times_out()
     {
         using var etcd = new EtcdCluster();

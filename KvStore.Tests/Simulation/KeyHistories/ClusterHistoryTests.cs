@@ -113,6 +113,7 @@ internal sealed class ClusterHistoryTests
     }
 
     [Test]
+    [Slow]
     public void A_full_disk_gets_the_space_of_the_histories_back()
     {
         const int MiB = 1 << 20;

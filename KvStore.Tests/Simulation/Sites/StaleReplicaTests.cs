@@ -122,6 +122,7 @@ internal sealed class StaleReplicaTests
 
     /// <summary>With the large memtable, all stale data is in level 0.</summary>
     [Test]
+    [Slow]
     public void A_disk_that_was_70_percent_full_suffices_for_a_return([Values(1 << 20, 32 << 20)] int memTableBytes)
     {
         var options = SimCluster.SmallOptions with

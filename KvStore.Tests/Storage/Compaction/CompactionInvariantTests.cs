@@ -127,6 +127,7 @@ internal sealed class CompactionInvariantTests
     }
 
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
+    [Slow]
     public void The_tables_of_a_release_are_merged(string commit)
     {
         // With these sizes, no table moves unchanged, and all meet in the last level.

@@ -49,6 +49,7 @@ public sealed class EveryCallFailsTests
 
     [TestCase(Eio)]
     [TestCase(NoSpace)]
+    [Slow]
     public void New_life(int errno) => FailEverySite(Recordings.NewLife, errno, call => new DataResetWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]

@@ -76,6 +76,7 @@ public sealed class ClusterCommandTests
     }
 
     [Test]
+    [Slow]
     public async Task Watching_continues_until_interrupted()
     {
         await using var cluster = new ThreeNodes();

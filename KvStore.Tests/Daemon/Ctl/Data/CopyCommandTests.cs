@@ -170,6 +170,7 @@ internal sealed class CopyCommandTests
         (await RunAsync(2, $"copy {prefixes}")).Error.ShouldContain(reason);
 
     [Test]
+    [Slow]
     public async Task A_key_that_would_be_too_long_stops_it_before_the_first_write()
     {
         await _client.PutAsync("shop/".PadRight(Limits.KeyBytes, 'z'), "v");

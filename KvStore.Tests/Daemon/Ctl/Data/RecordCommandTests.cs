@@ -9,6 +9,7 @@ namespace KvStore.Tests.Daemon.Ctl.Data;
 internal sealed class RecordCommandTests
 {
     [Test]
+    [Slow]
     public async Task A_record_shows_its_expiry_until_it_has_expired()
     {
         await using var kvctl = new SimGateway();

@@ -11,6 +11,7 @@ namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 public sealed class LiveCommandTests
 {
     [Test]
+    [Slow]
     public async Task Top_prints_the_rates_since_the_last_answer()
     {
         using var interrupt = new CancellationTokenSource();

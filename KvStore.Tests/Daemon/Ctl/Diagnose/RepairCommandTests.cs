@@ -12,6 +12,7 @@ namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 public sealed class RepairCommandTests
 {
     [Test]
+    [Slow]
     public async Task It_ends_when_every_partition_was_compared()
     {
         await using var node = Comparing(RepairState.Waiting, RepairState.Replacing, RepairState.Equal);

@@ -57,6 +57,7 @@ internal sealed partial class QuestionTests
     [TestCase("history enable shop/")]
     [TestCase("history enable shop/ --keep 5")]
     [TestCase("history purge shop/a")]
+    [Slow]
     public async Task The_manual_changes_of_another_token_cause_no_question(string line)
     {
         await using var scene = Changed();
@@ -69,6 +70,7 @@ internal sealed partial class QuestionTests
     [TestCase("history disable --manual")]
     [TestCase("history purge --prefix shop/")]
     [TestCase("import DIR/env --format env --prefix shop//")]
+    [Slow]
     public async Task A_listed_question_stays_and_yes_skips_it(string line)
     {
         await using var scene = Changed();

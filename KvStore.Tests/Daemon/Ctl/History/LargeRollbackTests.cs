@@ -44,6 +44,7 @@ internal sealed class LargeRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task It_goes_on_past_a_key_that_changes()
     {
         await using var scene = SceneOf("{shop}/", 2_500_000);
@@ -68,6 +69,7 @@ internal sealed class LargeRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task A_deletion_above_the_limit_loses_only_the_excess_and_the_rest_can_return()
     {
         await using var scene = SceneOf(prefix: "", 1_000_000);

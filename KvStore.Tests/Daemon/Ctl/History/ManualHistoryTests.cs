@@ -160,6 +160,7 @@ internal sealed class ManualHistoryTests
 
     [TestCase(1)]
     [TestCase(2_000)]
+    [Slow]
     public async Task Manual_changes_stay_within_the_limit_and_push_out_no_ordinary_ones(int keys)
     {
         const int Limit = 256 << 10;

@@ -44,6 +44,7 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task A_value_from_after_a_history_that_has_aged_out_is_not_written()
     {
         await using var scene = UndoScene.Manual();
@@ -98,6 +99,7 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
+    [Slow]
     public async Task A_new_policy_inherits_the_manual_history([Values("shop/", "--all")] string scope)
     {
         await using var scene = UndoScene.Manual();

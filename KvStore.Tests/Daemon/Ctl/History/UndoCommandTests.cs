@@ -59,6 +59,7 @@ internal sealed class UndoCommandTests
     }
 
     [Test]
+    [Slow]
     public async Task A_history_keeps_all_large_values_that_a_command_removes([Values("delete", "sync", "import")] string command)
     {
         await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1, FeatureLevel = 3 });
@@ -81,6 +82,7 @@ internal sealed class UndoCommandTests
     }
 
     [Test]
+    [Slow]
     public async Task One_write_above_the_limit_of_a_history_is_named_as_the_cause()
     {
         await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1, FeatureLevel = 3 });
