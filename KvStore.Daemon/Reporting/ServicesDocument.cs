@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Reporting;
@@ -34,7 +35,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("message", Shape.Text, problem => problem.Message, "human-readable cause and remedy");
 
     private static readonly Fields<ServicesDocument> s_fields = new Fields<ServicesDocument>()
-        .Add("prefix", Shape.Bytes, all => all.Verdict.Goal.Prefix, "the judged prefix")
+        .Add("prefix", Shape.Bytes, all => all.ShownPrefix, "the judged prefix")
         .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services run its records")
         .Add("blockers", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
             "why that is not confirmed")
@@ -43,6 +44,12 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     /// <summary>The error behind <see cref="RolloutProblem.RecordsUnread"/>, or of a request without any answer.</summary>
     public string? Failure { get; init; }
+
+    /// <summary>A failure hides a secret that was pasted in place of the prefix, as an error does.</summary>
+    private byte[] ShownPrefix =>
+        !Verdict.IsConfirmed && Encoding.UTF8.GetString(Verdict.Goal.Prefix) is var text && SecretMask.HasSecret(text)
+            ? Encoding.UTF8.GetBytes(SecretMask.Hide(text))
+            : Verdict.Goal.Prefix;
 
     private IEnumerable<ServiceRow> Rows => Verdict.Services
         .OrderBy(row => row.Report.Process.Title, StringComparer.Ordinal)
@@ -132,7 +139,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         RolloutProblem.Lost => $"{Services(CountOf(problem), "has", "have")} exited or stopped reporting, "
             + "and not restarted. Check the hosts, or add --ignore-lost if that is intended",
         RolloutProblem.NoServices =>
-            $"no running service reports{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(Verdict.Goal.Prefix)}'")}. "
+            $"no running service reports{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(ShownPrefix)}'")}. "
             + "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report, from release 0.6 on",
         _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, and --min asks for {Verdict.Goal.MinServices}",
     };
