@@ -18,11 +18,12 @@ internal sealed class BenchResults(string text)
 
     public static BenchResults Of(string run) => new(Read($"{run}.jsonl"));
 
-    /// <summary>A field of the only row whose name begins with <paramref name="name"/>.</summary>
+    /// <summary>A field of the row with this name, or else of the only row whose name begins with it.</summary>
     public double Figure(string name, string field = "ours")
     {
         _rows.Where(row => (long?)row["errors"] > 0).ShouldBeEmpty("a run with failed requests is no measurement");
         var found = _rows.Where(row => ((string)row["name"]!).StartsWith(name, StringComparison.Ordinal));
+        if (Names.Contains(name)) found = found.Where(row => (string?)row["name"] == name);
         return (double)found.ShouldHaveSingleItem(name)[field].ShouldNotBeNull($"{field} of {name}");
     }
 

@@ -16,6 +16,7 @@ internal static class PerformancePage
     private static readonly BenchResults Workloads = BenchResults.Of("workloads");
     private static readonly BenchResults Sizes = BenchResults.Of("sizes");
     private static readonly BenchResults Fleets = BenchResults.Of("coordination");
+    private static readonly BenchResults Services = BenchResults.Of("services");
 
     private static string TeamCost => Cell(Sizes.Figure("strong put, 9 nodes: CPU over three clusters"), "×");
 
@@ -39,6 +40,8 @@ internal static class PerformancePage
         "trips" => HardwareTables.RoundTrips,
         "calibration" => HardwareTables.Calibration,
         "fleets" => FleetTable.Of(Fleets),
+        "services" => Table(
+            ["nodes", "idle cluster", "with 1,000 watches", "with their reports"], ServicesRow(3), ServicesRow(9)),
         "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
         "ratios" => Table(
             ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],
@@ -102,6 +105,14 @@ internal static class PerformancePage
     {
         var (ours, unit) = ($"native: {name}", Fleets.Unit($"native: {name}"));
         return [label, Cell(Fleets.Figure(ours), unit), Cell(Fleets.Figure($"etcd: {name}", "peer"), unit), ""];
+    }
+
+    private static string[] ServicesRow(int nodes)
+    {
+        var name = $"1,000 reporting services, {nodes} nodes: CPU time";
+        var (reporting, watching) = (Services.Figure(name), Services.Figure(name, "limit"));
+        var idle = reporting - Services.Figure($"{name} above idle");
+        return [$"{nodes}", Cell(idle, "%"), Cell(watching, "%"), Cell(reporting, "%")];
     }
 
     private static string[] FailoverRow(string which) =>

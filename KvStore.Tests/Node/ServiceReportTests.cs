@@ -47,6 +47,29 @@ internal sealed class ServiceReportTests
     }
 
     [Test]
+    public void Reports_add_no_disk_write_to_those_of_an_idle_cluster()
+    {
+        BytesWritten(reportsPerSecond: 20).ShouldBe(BytesWritten(reportsPerSecond: 0));
+
+        static long BytesWritten(int reportsPerSecond)
+        {
+            using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
+            var (before, startNs) = (Sum(), cluster.World.NowNs);
+            for (var second = 0; second < 20; second++)
+            {
+                foreach (var id in Enumerable.Range((second * reportsPerSecond) + 1, reportsPerSecond))
+                    cluster.Send(1, FrameType.ServiceReport, Reports.Of(id, $"a/{id}").Encode).Error.ShouldBeNull();
+                cluster.World.RunFor(startNs + ((second + 1) * SecondNs) - cluster.World.NowNs);
+            }
+
+            List(cluster, 2).Reports.Count.ShouldBe(20 * reportsPerSecond);
+            return Sum() - before;
+
+            long Sum() => Enumerable.Range(1, 3).Sum(node => cluster.DiskOf(node).BytesWritten);
+        }
+    }
+
+    [Test]
     public void An_oversized_or_malformed_report_is_refused_and_changes_nothing()
     {
         using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led();
