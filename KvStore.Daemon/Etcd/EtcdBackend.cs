@@ -139,7 +139,7 @@ internal sealed class EtcdBackend : IDisposable
     }
 
     /// <summary>Refuses a write before the node has seen it.</summary>
-    public void Shed(EtcdExchange exchange, OverloadCause cause)
+    private void Shed(EtcdExchange exchange, OverloadCause cause)
     {
         exchange.IsShed = true;
         Host.NoteOverload(cause, RequestKind.Put);

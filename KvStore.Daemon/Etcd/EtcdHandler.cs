@@ -3,6 +3,8 @@ using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Messages;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Etcd;
@@ -15,6 +17,9 @@ namespace KvStore.Daemon.Etcd;
 internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, ILogger log)
 {
     private const string NoSlot = "an etcd client has no token, or is beyond network.max_connections";
+
+    /// <summary>A connection with more calls has writes that wait, so its overload may be about to begin.</summary>
+    private const int BusyCalls = 2 << 10;
 
     /// <summary>It is never thrown, so all calls can share it.</summary>
     private static readonly EtcdException s_refusal = EtcdException.TooManyRequests;
@@ -57,8 +62,14 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
                 return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
             if (method.MayBeShed)
                 exchange.Flow = WriteFlow.Of(connection.Host, exchange.Login?.Principal?.Author, method.Name != "KV/DeleteRange");
-            if (exchange.Flow is { } flow && CauseToShed(connection, flow) is { } cause) node.Shed(exchange, cause);
-            else await method.Serve(node, exchange);
+            if (exchange.Flow is { } flow)
+            {
+                var isShed = TryShed(connection, flow, exchange.Login?.Principal?.Author);
+                if (isShed || connection.Pending > BusyCalls) PrepareEarlyRefusals(exchange, flow);
+                if (isShed) return s_refusal;
+            }
+
+            await method.Serve(node, exchange);
             if (!exchange.IsShed) return null;
             node.Host.Activity.OnEtcdError(exchange.Login?.Principal?.Author, GrpcCode.ResourceExhausted);
             return s_refusal;
@@ -83,11 +94,33 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
     }
 
+    /// <summary>Returns true if a write must be refused before it is read, and counts the refusal.</summary>
+    private bool TryShed(EtcdConnection connection, in WriteFlow flow, Author? author)
+    {
+        if (CauseToShed(connection, flow) is not { } cause) return false;
+        node.Host.NoteOverload(cause, RequestKind.Put);
+        node.Host.Activity.OnEtcdError(author, GrpcCode.ResourceExhausted);
+        return true;
+    }
+
+    /// <summary>Lets the connection refuse later calls with the same method and token, whenever their flow is overloaded.</summary>
+    private void PrepareEarlyRefusals(EtcdExchange exchange, WriteFlow flow)
+    {
+        if (exchange is not GrpcExchange || exchange.Connection is not { Http.Http2: { } transport } connection) return;
+        var (stream, author) = (exchange.Http.Feature<IHttp2StreamIdFeature>().StreamId, exchange.Login?.Principal?.Author);
+        transport.Backlog.Refusals.AddRule(stream, () => TryShed(connection, flow, author));
+    }
+
     /// <summary>Returns why a write must be refused before it is read, or null. A deletion may release a lock.</summary>
-    private OverloadCause? CauseToShed(EtcdConnection connection, in WriteFlow flow) =>
-        flow.TakesSpace && connection.Http.Http2 is { Backlog.MustShed: true } ? OverloadCause.ConnectionBacklog
-        : node.Admission.TryShed(flow) ? OverloadCause.ConcurrentWrites
-        : null;
+    private OverloadCause? CauseToShed(EtcdConnection connection, in WriteFlow flow)
+    {
+        var backlog = flow.TakesSpace ? connection.Http.Http2?.Backlog : null;
+        if (backlog is { MustShed: true }) return OverloadCause.ConnectionBacklog;
+
+        // While the backlog is shed, the flow's writes drain, and the listener forgets that the flow is overloaded.
+        var isShed = node.Admission.TryShed(flow) || (backlog is { IsOverloaded: true } && node.Admission.IsFull(flow));
+        return isShed ? OverloadCause.ConcurrentWrites : null;
+    }
 
     private EtcdException Overloaded(EtcdExchange exchange, EtcdMethod method)
     {

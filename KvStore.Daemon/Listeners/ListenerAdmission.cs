@@ -35,6 +35,12 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
         lock (_gate) return _flows.TryGetValue(key, out var flow) && TryShed(flow);
     }
 
+    /// <summary>Returns true if the flow's next write would have to wait.</summary>
+    public bool IsFull(in WriteFlow key)
+    {
+        lock (_gate) return _flows.TryGetValue(key, out var flow) && !HasRoom(flow);
+    }
+
     /// <summary>Waits for a write's turn. Returns null if the write is refused.</summary>
     /// <param name="isRead">Whether the listener has its body. If not, the caller calls <see cref="Turn.OnRead"/>.</param>
     public ValueTask<Turn?> EnterAsync(in WriteFlow key, long bytes, TimeSpan timeout, bool isRead)

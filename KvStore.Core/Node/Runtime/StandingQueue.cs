@@ -59,8 +59,11 @@ internal struct StandingQueue
     /// <summary>A write was refused, or has waited too long. That begins or prolongs the overload of a standing queue.</summary>
     public void OnExcess(long nowNs)
     {
-        if (IsOverloaded(nowNs) || AgeNs(nowNs) >= IntervalNs) _overloadedUntilNs = nowNs + RefusalPeriod.MaxGapNs;
+        if (IsOverloaded(nowNs) || AgeNs(nowNs) >= IntervalNs) OnOverload(nowNs);
     }
+
+    /// <summary>Begins or prolongs an overload, however long the queue has stood.</summary>
+    public void OnOverload(long nowNs) => _overloadedUntilNs = nowNs + RefusalPeriod.MaxGapNs;
 
     /// <summary>For a queue without flows: takes the wait of a write, and returns whether to refuse that write.</summary>
     public bool TryShed(long waitNs, long targetNs, long nowNs)

@@ -1,6 +1,6 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using KvStore.Core.Node.Runtime;
+using static KvStore.Daemon.Listeners.Http.Http2Frame;
 
 namespace KvStore.Daemon.Listeners.Http;
 
@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Listeners.Http;
 /// <remarks>
 /// Flow control delays only DATA, so a busy client's HEADERS run ahead by thousands of streams. Therefore a HEADERS
 /// frame that opens a stream waits until a later frame needs it. The header blocks keep their order, as HPACK demands,
-/// and so do the frames of each stream. Kestrel validates all frames.
+/// and so do the frames of each stream. Kestrel validates all frames, except those of <see cref="EarlyRefusals"/>.
 /// </remarks>
 internal sealed class Http2Backlog
 {
@@ -21,9 +21,10 @@ internal sealed class Http2Backlog
     /// <summary>Half of the streams that a client may open. Beyond those, its calls would queue unseen.</summary>
     public const int MaxCalls = 6 << 10;
 
-    private const int PrefaceBytes = 24, HeadBytes = 9, MaxPayloadBytes = 16 << 10, OverheadBytes = 64;
-    private const byte Data = 0, Headers = 1, Reset = 3, Ping = 6, WindowUpdate = 8;
-    private const byte EndStream = 1, EndHeaders = 4;
+    /// <summary>An early refusal costs so little that a round takes many, and a backlog of them drains at once.</summary>
+    private const int RefusalsPerRound = 256;
+
+    private const int PrefaceBytes = 24, MaxPayloadBytes = 16 << 10, OverheadBytes = 64;
 
     private readonly Queue<Frame> _openings = new();
     private readonly Queue<Frame> _others = new();
@@ -31,6 +32,10 @@ internal sealed class Http2Backlog
     private long _unparsedBytes = PrefaceBytes;
     private int _lastOpened;
     private int _lastNeeded;
+    private int _lastReleased;
+    private int _lastRefused;
+
+    public EarlyRefusals Refusals { get; } = new();
 
     /// <summary>The memory of the waiting frames.</summary>
     public long Bytes { get; private set; }
@@ -41,6 +46,9 @@ internal sealed class Http2Backlog
     /// <summary>Whether the writes among the calls of the last round must be refused. Any thread.</summary>
     public bool MustShed { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
+    /// <summary>Whether the connection was overloaded in the last round. Any thread.</summary>
+    public bool IsOverloaded { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     /// <summary>Takes the complete frames, and returns their end.</summary>
     public SequencePosition Add(ReadOnlySequence<byte> input, long nowNs)
     {
@@ -48,19 +56,21 @@ internal sealed class Http2Backlog
         while (input.Length >= (_unparsedBytes > 0 ? 1 : HeadBytes))
         {
             var (queue, stream, length) = (_others, _lastOpened, Math.Min(_unparsedBytes, input.Length));
+            var isFrame = length == 0;
             _unparsedBytes -= length;
-            if (length == 0)
+            if (isFrame)
             {
                 input.Slice(0, HeadBytes).CopyTo(head);
-                length = HeadBytes + (BinaryPrimitives.ReadUInt32BigEndian(head) >> 8);
+                length = HeadBytes + new Http2Frame(head).PayloadBytes;
 
                 // Kestrel ends the connection as soon as it sees such a head.
                 if (length > HeadBytes + MaxPayloadBytes) (_unparsedBytes, length) = (long.MaxValue, HeadBytes);
                 else if (length > input.Length) break;
-                else (queue, stream) = Classify(head);
+                else (queue, stream) = Classify(new Http2Frame(head));
             }
 
-            queue.Enqueue(new Frame(input.Slice(0, length).ToArray(), stream, nowNs));
+            isFrame &= _unparsedBytes == 0;
+            queue.Enqueue(new Frame(input.Slice(0, length).ToArray(), stream, nowNs, isFrame));
             Bytes += length + OverheadBytes;
             input = input.Slice(length);
         }
@@ -72,25 +82,35 @@ internal sealed class Http2Backlog
     public void ReleaseRound(IBufferWriter<byte> output, long nowNs)
     {
         MustShed = TryShed(nowNs);
-        Release(output, CallsPerRound);
+        IsOverloaded = _standing.IsOverloaded(nowNs);
+        var lastRefused = _lastRefused;
+        Release(output, CallsPerRound, RefusalsPerRound);
+
+        // Another queue has stood for five seconds. The calls that wait here, or in the client, are as old.
+        if (_lastRefused != lastRefused) _standing.OnOverload(nowNs);
 
         // A few calls begin without their data, because a client may wait for the response's headers first.
         while (!HasReady && _openings.TryPeek(out var next) && next.Stream - _lastNeeded <= 2 * CallsPerRound)
+        {
+            if (Refusals.MayRefuse(next.Bytes)) break;
             ReleaseFirst(_openings, output);
+        }
+
         if (Bytes == 0) _standing.OnDrained();
     }
 
     public void ReleaseAll(IBufferWriter<byte> output)
     {
-        Release(output, int.MaxValue);
+        Release(output, int.MaxValue, int.MaxValue);
         while (_openings.Count > 0) ReleaseFirst(_openings, output);
         _standing.OnDrained();
     }
 
-    private (Queue<Frame> Queue, int Stream) Classify(ReadOnlySpan<byte> head)
+    private (Queue<Frame> Queue, int Stream) Classify(Http2Frame head)
     {
-        var (type, flags, stream) = (head[3], head[4], BinaryPrimitives.ReadInt32BigEndian(head[5..]) & int.MaxValue);
-        if (type is Data or Reset or Ping or WindowUpdate) return (_others, Math.Min(stream, _lastOpened));
+        var (type, flags, stream) = (head.Type, head.Flags, head.Stream);
+        if (type is Data or Reset or Ping or WindowUpdate || (type, flags) == (Settings, Ack))
+            return (_others, Math.Min(stream, _lastOpened));
         if (type != Headers || stream <= _lastOpened) return (_others, _lastOpened);
         _lastOpened = stream;
         return ((flags & (EndHeaders | EndStream)) == EndHeaders ? _openings : _others, stream);
@@ -109,25 +129,51 @@ internal sealed class Http2Backlog
         return _standing.IsOverloaded(nowNs);
     }
 
-    private void Release(IBufferWriter<byte> output, int calls)
+    private void Release(IBufferWriter<byte> output, int calls, int refusals)
     {
-        while (_others.TryPeek(out var next))
+        while (refusals > 0 && _others.TryPeek(out var next))
         {
             var needsOpening = _openings.TryPeek(out var opening) && opening.Stream <= next.Stream;
-            if (needsOpening && calls-- == 0) return;
+            if (needsOpening && calls == 0) return;
             _lastNeeded = Math.Max(_lastNeeded, next.Stream);
-            ReleaseFirst(needsOpening ? _openings : _others, output);
+            if (needsOpening && next.IsWhole && Refusals.TryRefuse(opening.Bytes, next.Head))
+            {
+                _lastRefused = Dequeue(_openings).Stream;
+                Dequeue(_others);
+                refusals--;
+            }
+            else
+            {
+                if (needsOpening) calls--;
+                ReleaseFirst(needsOpening ? _openings : _others, output);
+            }
         }
     }
 
     private void ReleaseFirst(Queue<Frame> queue, IBufferWriter<byte> output)
     {
-        var frame = queue.Dequeue().Bytes;
-        Bytes -= frame.Length + OverheadBytes;
-        output.Write(frame);
+        var frame = Dequeue(queue);
+        if (queue == _openings) Refusals.OnOpened(frame.Bytes);
+        if (frame.IsWhole && frame.Head.Type == Headers) _lastReleased = Math.Max(_lastReleased, frame.Head.Stream);
+        if (!frame.IsWhole || !FollowsRefusal(frame.Head)) output.Write(frame.Bytes);
+    }
+
+    /// <summary>Kestrel ignores such a frame for a closed stream, but fails if it has not opened a later stream yet.</summary>
+    private bool FollowsRefusal(Http2Frame frame) =>
+        frame.Type is Reset or WindowUpdate && frame.Stream > _lastReleased && frame.Stream <= _lastRefused;
+
+    private Frame Dequeue(Queue<Frame> queue)
+    {
+        var frame = queue.Dequeue();
+        Bytes -= frame.Bytes.Length + OverheadBytes;
         if (queue.Count == 0 && queue.Capacity > 4 * CallsPerRound) queue.TrimExcess();
+        return frame;
     }
 
     /// <param name="Stream">The stream that it opens, or the last one that must be opened before it.</param>
-    private readonly record struct Frame(byte[] Bytes, int Stream, long ArrivedNs);
+    /// <param name="IsWhole">False for the preface, and for the parts of an oversized frame.</param>
+    private readonly record struct Frame(byte[] Bytes, int Stream, long ArrivedNs, bool IsWhole)
+    {
+        public Http2Frame Head => new(Bytes);
+    }
 }

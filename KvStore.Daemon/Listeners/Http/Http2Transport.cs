@@ -78,6 +78,7 @@ internal sealed class Http2Transport : IDuplexPipe
             memory.TrySet(0);
         }
 
+        if (Backlog.Refusals.HasOutput) _output.Reader.CancelPendingRead();
         var flush = await _input.Writer.FlushAsync();
 
         // The next round queues behind the work that this one has put into the thread pool.
@@ -94,6 +95,9 @@ internal sealed class Http2Transport : IDuplexPipe
                 var read = await _output.Reader.ReadAsync();
                 foreach (var segment in read.Buffer) link.Write(segment.Span);
                 _output.Reader.AdvanceTo(read.Buffer.End);
+
+                // Kestrel flushes only whole frames and whole header blocks, so other frames fit in here.
+                if (!read.IsCompleted) Backlog.Refusals.TakeOutput(link);
                 if ((await link.FlushAsync()).IsCompleted || read.IsCompleted) return;
             }
         }

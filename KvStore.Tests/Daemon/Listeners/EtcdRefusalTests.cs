@@ -1,54 +1,138 @@
-using System.Net;
-using KvStore.Core.Io;
-using KvStore.Core.Io.Loops;
-using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Daemon.Etcd;
-using KvStore.Daemon.Listeners;
-using KvStore.Daemon.Listeners.Http;
+using System.Buffers.Binary;
+using System.Text;
+using Google.Protobuf;
+using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Etcd;
-using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
+using static KvStore.Tests.Processes.Etcd.RawHttp2;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-/// <summary>The etcd listener in front of a primary that refuses the first put.</summary>
 internal sealed class EtcdRefusalTests
 {
     [TestCase(5, true)]
     [TestCase(6, false)]
     public async Task The_listener_repeats_a_refused_put_only_during_an_upgrade(byte level, bool isRepeated)
     {
-        var (clock, log, port, puts) = (new SystemClock(), NullLogger.Instance, KvdBinary.FreePort(), 0);
-        var secret = new byte[AccessToken.SecretBytes];
-        var host = new StubHost().Secure(new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf(secret) });
-        host.SetLevel(FeatureLevel.Of(level));
-        host.Serve = (_, body, context) =>
+        using var listener = new StubEtcdListener(level);
+        using var etcd = await listener.LogInAsync("shop");
+        var put = EtcdClient.SucceedsAsync(etcd.SendAsync(EtcdClient.Put("k")));
+
+        listener.NextWrite().Reply(ErrorReply.Refusal(KvError.Overloaded, "queued", isWrite: true));
+        if (isRepeated) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
+
+        (await put, listener.Writes.Count).ShouldBe((isRepeated, 0));
+    }
+
+    [Test]
+    public async Task Only_the_writes_of_an_overloaded_flow_are_refused_in_front_of_Kestrel()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var blog = await listener.LogInAsync("blog");
+        using var client = new Client(listener.Port);
+        var heavy = HeadersOf("KV/Put", shop.Token!);
+        await OverloadAsync(listener, client, heavy);
+
+        // This field enters HPACK's dynamic table, so Kestrel has to see it.
+        for (var i = 0; i < 5; i++) client.Call([.. heavy, 0x40, 1, (byte)'x', 1, (byte)'y']).ShouldBe("Kestrel");
+        client.SettingsSince.ShouldHaveSingleItem().ShouldBe([0, 1, 0, 0, 0, 0]);
+        client.Raw.Send(Settings, 1, 0, []);
+        client.Call([0x20, .. heavy]).ShouldBe("Kestrel");
+        Eventually.Holds(() => client.Call(WithTimeout(heavy, 4_000)), refuser => refuser == "early");
+
+        // Together, these calls exceed the connection's window.
+        listener.Host.Notes.Clear();
+        for (var i = 0; i < 3_000; i++) client.Call(WithTimeout(heavy, 4_000 + i)).ShouldBe("early");
+        listener.Host.Notes.ShouldBe(Enumerable.Repeat(OverloadCause.ConcurrentWrites.Name, 3_000));
+
+        // A client may reset a stream before it has read the refusal.
+        client.Raw.Send(Reset, 0, client.LastStream, [0, 0, 0, 8]);
+        client.Raw.Send(WindowUpdate, 0, client.LastStream, [0, 0, 0, 1]);
+        ShouldBeAdmitted(HeadersOf("KV/Put", blog.Token!));
+        ShouldBeAdmitted(HeadersOf("KV/DeleteRange", shop.Token!));
+        client.Raw.Send(Reset, 0, client.LastStream - 4, [0, 0, 0, 8]);
+        client.Call(heavy).ShouldBe("early");
+
+        while (listener.Writes.TryDequeue(out var write)) write.Reply(FrameType.EtcdWriteReply, [0]);
+        for (var open = 0; open < 1_000;) open += client.Raw.Read().Type == Headers ? 1 : 0;
+        ShouldBeAdmitted(heavy);
+
+        void ShouldBeAdmitted(byte[] headers)
         {
-            if (EtcdCall.Parser.ParseFrom(body).Enable is null && ++puts == 1)
-                context.Reply(ErrorReply.Refusal(KvError.Overloaded, "queued", isWrite: true));
-            else context.Reply(FrameType.EtcdWriteReply, [0]);
+            // A put without a value has the encoding of a deletion.
+            var before = listener.Writes.Count;
+            client.Send(headers, EtcdClient.Put("k", ""));
+            Eventually.Holds(() => listener.Writes.Count, count => count == before + 1);
+        }
+    }
+
+    private static byte[] WithTimeout(byte[] headers, int ms) =>
+        [.. headers, 0, 12, .. "grpc-timeout"u8, 5, .. Encoding.ASCII.GetBytes($"{ms}m")];
+
+    /// <summary>Fills the listener's window, and lets the further writes wait for six seconds.</summary>
+    private static async Task OverloadAsync(StubEtcdListener listener, Client client, byte[] headers)
+    {
+        const int Puts = 1_030;
+        var isWaiting = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        listener.Host.MeasureBaseWrite = () =>
+        {
+            isWaiting.TrySetResult();
+            return 0;
         };
-        using var loops = new EventLoops(1, Fail);
-        using var limits = new ConnectionLimits(host, 40, clock, log);
-        using var backend = new EtcdBackend(host, clock, log);
-        var handler = new EtcdHandler(backend, new AnonymousAccess(host, HostCheck.Default, mayBeOpen: false), log);
-        var service = new HttpService(
-            EtcdConnection.Limit, accepted => new EtcdConnection(accepted), handler.RespondAsync, HasHttp2: true);
-        using var acceptor = new HttpAcceptor(
-            new IPEndPoint(IPAddress.Loopback, port), service, () => throw new NotSupportedException(), limits,
-            new ThreadPoolScheduler(Fail), loops, log);
-        await backend.Started;
-        using var etcd = new EtcdClient($"http://127.0.0.1:{port}");
-        await etcd.LogInAsync("shop", Convert.ToHexString(secret));
+        for (var i = 0; i < Puts; i++) client.Send(headers);
+        await isWaiting.Task;
+        listener.Skip(6_000_000_000);
+        Eventually.Holds(() => listener.Writes.Count + listener.Host.Notes.Count, count => count == Puts);
+    }
 
-        var succeeds = await EtcdClient.SucceedsAsync(etcd.SendAsync(EtcdClient.Put("k")));
+    /// <summary>Sends one call at a time, and keeps to the connection's flow-control window.</summary>
+    private sealed class Client(int port) : IDisposable
+    {
+        private int _window = 65_535;
 
-        (succeeds, puts).ShouldBe((isRepeated, isRepeated ? 2 : 1));
+        public RawHttp2 Raw { get; } = new(port);
 
-        static void Fail(Exception cause) => Environment.FailFast(cause.ToString());
+        public int LastStream { get; private set; } = -1;
+
+        /// <summary>The settings that the listener has sent after its first ones.</summary>
+        public List<byte[]> SettingsSince { get; } = [];
+
+        public void Send(byte[] headers, IMessage? request = null)
+        {
+            var message = (request ?? EtcdClient.Put("k", new string('v', 200))).ToByteArray();
+            byte[] data = [0, 0, 0, 0, (byte)message.Length, .. message];
+            while (_window < data.Length) Read();
+            _window -= data.Length;
+            Raw.Send(Headers, EndHeaders, LastStream += 2, headers);
+            Raw.Send(Data, EndStream, LastStream, data);
+        }
+
+        /// <summary>Returns who has refused the call. Kestrel takes the status from HPACK's static table.</summary>
+        public string Call(byte[] headers)
+        {
+            Send(headers);
+            while (true)
+            {
+                if (Read() is not (Headers, var stream, var fields) || stream != LastStream) continue;
+                return fields[0] == 0x88 ? "Kestrel" : "early";
+            }
+        }
+
+        public void Dispose() => Raw.Dispose();
+
+        private (byte Type, int Stream, byte[] Body) Read()
+        {
+            var frame = Raw.Read();
+            frame.Type.ShouldNotBe(GoAway);
+            if (frame is (WindowUpdate, 0, _)) _window += BinaryPrimitives.ReadInt32BigEndian(frame.Body);
+            if (frame is (Settings, _, [_, ..])) SettingsSince.Add(frame.Body);
+            _window.ShouldBeLessThanOrEqualTo(256 << 10);
+            return frame;
+        }
     }
 }

@@ -91,6 +91,35 @@ internal sealed class Http2BacklogTests
         Step(1, 1).ShouldBeFalse();
     }
 
+    [Test]
+    public void After_an_early_refusal_a_long_backlog_is_shed_at_once_until_the_refusals_end()
+    {
+        var isFlowOverloaded = true;
+        _backlog.Refusals.AddRule(stream: 1, () => isFlowOverloaded);
+        Call(1, withData: true);
+        _backlog.Refusals.AddRule(stream: 1, () => isFlowOverloaded);
+
+        Call(1, withData: true);
+        _backlog.Refusals.HasOutput.ShouldBeTrue();
+        isFlowOverloaded = false;
+        var released = _released.WrittenCount;
+        Call(Http2Backlog.MaxCalls + 1, withData: false);
+        (_backlog.IsOverloaded, _backlog.MustShed).ShouldBe((true, true));
+        _released.WrittenCount.ShouldBe(released, "these calls may be refused, so none begins before its data");
+
+        _backlog.ReleaseAll(_released);
+        _nowNs += 3_000 * Ms;
+        Call(1, withData: true);
+        (_backlog.IsOverloaded, _backlog.MustShed).ShouldBe((false, false));
+
+        void Call(int calls, bool withData)
+        {
+            while (calls-- > 0) WriteFrame(_sent, Headers, EndHeaders, _opened += 2, HeadersOf("KV/Put", "t"));
+            if (withData) Send(Data, EndStream, _opened);
+            Deliver(_sent.WrittenCount);
+        }
+    }
+
     private static List<(byte Type, int Stream, int Number)> FramesOf(ArrayBufferWriter<byte> bytes) =>
     [
         .. bytes.WrittenSpan[Preface.Length..].ToArray().Chunk(HeadBytes + sizeof(int)).Select(frame =>

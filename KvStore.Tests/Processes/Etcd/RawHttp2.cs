@@ -17,7 +17,7 @@ internal sealed class RawHttp2 : IDisposable
     /// <summary>Returns when the server has answered with its settings.</summary>
     public RawHttp2(int port)
     {
-        _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000 };
+        _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000, NoDelay = true };
         _client.GetStream().Write(Preface);
         Send(Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
         Await(Settings);
@@ -57,19 +57,22 @@ internal sealed class RawHttp2 : IDisposable
     /// <summary>Returns the stream of the next frame of a type. Throws if the connection ends first.</summary>
     public int Await(byte type)
     {
+        while (true)
+            if (Read() is var frame && frame.Type == type) return frame.Stream;
+    }
+
+    public (byte Type, int Stream, byte[] Body) Read()
+    {
         var head = new byte[HeadBytes];
-        do
-        {
-            _client.GetStream().ReadExactly(head);
-            _client.GetStream().ReadExactly(new byte[BinaryPrimitives.ReadInt32BigEndian(head) >> 8]);
-        }
-        while (head[3] != type);
-        return head[^1];
+        _client.GetStream().ReadExactly(head);
+        var body = new byte[BinaryPrimitives.ReadInt32BigEndian(head) >> 8];
+        _client.GetStream().ReadExactly(body);
+        return (head[3], BinaryPrimitives.ReadInt32BigEndian(head.AsSpan(5)), body);
     }
 
     public void Dispose() => _client.Dispose();
 
-    public void Send(byte type, byte flags, byte stream, byte[] body)
+    public void Send(byte type, byte flags, int stream, byte[] body)
     {
         var frame = new ArrayBufferWriter<byte>();
         WriteFrame(frame, type, flags, stream, body);
