@@ -173,6 +173,28 @@ internal sealed class RaftSnapshotTests
         cluster.World.RunUntil(cluster.IsSettled, 55 * Second).ShouldBeTrue(cluster.Told);
     }
 
+    /// <summary>The file system reports free space, but a quota refuses the tables.</summary>
+    [Test]
+    [Slow]
+    public void Snapshots_that_the_receiver_cannot_store_are_repeated_after_a_pause()
+    {
+        using var cluster = Started(moveRate: 64 << 20, out _, records: 40);
+        cluster.World.RunFor(5 * Second);
+        cluster.DiskOf(4).Fault = (call, _, path) => call == DiskCall.Write && path.EndsWith(".sst.tmp", StringComparison.Ordinal) ? 28 : 0;
+        MoveEverythingToFourth(cluster);
+
+        cluster.World.RunUntil(IsPaused, 50 * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunFor(30 * Second);
+        var attempts = cluster.Timeline.Count(line => line.Contains("was aborted", StringComparison.Ordinal));
+        attempts.ShouldBeInRange(2, 2 * 16);
+
+        cluster.DiskOf(4).Fault = null;
+        cluster.World.RunUntil(cluster.IsSettled, 180 * Second).ShouldBeTrue(cluster.Told);
+        cluster[4].Counters.SnapshotsInstalled.ShouldBeGreaterThan(0);
+
+        bool IsPaused() => cluster.Running.SelectMany(node => node.Report().Moves).Any(move => move.Obstacle == MoveObstacle.CopyFailed);
+    }
+
     [Test]
     [Slow]
     public void A_node_that_is_down_for_long_gets_its_snapshots_when_it_is_back()

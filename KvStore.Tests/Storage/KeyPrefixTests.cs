@@ -2,6 +2,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Table;
 using KvStore.Tests.Releases;
+using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 
@@ -48,6 +49,25 @@ internal sealed class KeyPrefixTests
         var before = sim.Engine.ReadStatistics().CacheBytes;
         foreach (var user in (int[])[301, 501, 701, 901]) KeysOf(store, $"user/{user}/", $"user/{user}0").ShouldBeEmpty();
         sim.Engine.ReadStatistics().CacheBytes.ShouldBe(before);
+    }
+
+    [Test]
+    public void A_listing_reports_a_corrupt_filter_and_does_without_it()
+    {
+        var disk = new SimDisk(1);
+        using (var first = new SimEngine(1, disk))
+        {
+            first.Engine.CreatePartition(new PartitionId(1), []).Put(1, "user/2/name", "v");
+            first.Engine.FlushAll();
+        }
+
+        var path = $"{SimEngine.Directory}/{disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst"))}";
+        var footer = disk.Content(path)[^TableFormat.FooterBytes..];
+        disk.FlipBit(path, offset: BitConverter.ToInt64(footer), bit: 0);
+        using var sim = new SimEngine(1, disk);
+
+        KeysOf(sim.Engine.Find(new PartitionId(1))!, "user/2/", "user/20").ShouldBe(["user/2/name"]);
+        sim.Listener.Corruptions.ShouldHaveSingleItem().Error.Path.ShouldBe(path);
     }
 
     [Test]

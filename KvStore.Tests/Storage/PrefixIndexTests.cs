@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Prefixes;
@@ -32,6 +33,23 @@ internal sealed class PrefixIndexTests
         Build(store);
         (Excludes(store, "x/"), Excludes(store, "a/"), Excludes(store, "a/b/"), Excludes(store, "a/c/")).ShouldBe((true, false, false, true));
         List(store, "a/b/").ShouldBe(["a/b/c"]);
+    }
+
+    [Test]
+    public void It_excludes_nothing_if_a_table_cannot_be_read()
+    {
+        var store = Create(1);
+        Put(store, "a/b/c");
+        _sim.Engine.FlushAll();
+        var table = _sim.Disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst"));
+        _sim.Disk.FlipBit($"{SimEngine.Directory}/{table}", offset: 0, bit: 0);
+        Reopen();
+        store = _sim.Engine.Find(store.Id)!;
+
+        Build(store);
+
+        (Excludes(store, "a/"), Excludes(store, "x/")).ShouldBe((false, false));
+        Should.Throw<CorruptionException>(() => List(store, "a/"));
     }
 
     [Test]

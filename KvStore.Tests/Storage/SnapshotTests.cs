@@ -125,6 +125,40 @@ public sealed class SnapshotTests
     }
 
     [Test]
+    public void A_snapshot_that_the_disk_refuses_leaves_the_partition_as_it_is(
+        [Values(DiskCall.Open, DiskCall.Write, DiskCall.Rename)] DiskCall refused,
+        [Values] bool isDiskFull,
+        [Values(20, 600)] int entries)
+    {
+        using var from = new SimEngine(1);
+        using var to = new SimEngine(2);
+        var source = Fill(from, entries);
+        var target = to.Engine.CreatePartition(new PartitionId(5), "old"u8);
+        target.Put(1, "a", "1");
+        to.Engine.FlushAll();
+        var errno = isDiskFull ? 28 : 5;
+        to.Disk.Fault = (call, _, path) => call == refused && path.EndsWith(".sst.tmp", StringComparison.Ordinal) ? errno : 0;
+
+        var ingest = target.BeginIngest(source.Applied, source.Configuration);
+        Should.Throw<DiskException>(() =>
+        {
+            foreach (var chunk in ExportOf(source, 1000)) ingest.Write(chunk);
+            ingest.Install();
+        }).Errno.ShouldBe(errno);
+        ingest.Abort();
+
+        to.Disk.Fault = null;
+        to.Listener.Failures.Count.ShouldBe(isDiskFull ? 0 : 1, "only a lack of space is not fatal");
+        to.Disk.List(SimEngine.Directory).Where(name => name.Contains(".sst")).ShouldHaveSingleItem();
+        target.Dump().ShouldBe("a=1");
+        using var restarted = new SimEngine(3, to.Disk.Clone().Crash());
+        restarted.Engine.Find(target.Id)!.Dump().ShouldBe("a=1");
+        if (!isDiskFull) return;
+        Transfer(source, target, 1000);
+        CheckEqual(source, target);
+    }
+
+    [Test]
     public void An_export_that_waits_for_the_disk_does_not_block_the_apply_thread()
     {
         using var sim = new SimEngine(1);

@@ -72,6 +72,22 @@ internal sealed class ApiListenerTests
         while (_owned.TryPop(out var owned)) owned.Dispose();
     }
 
+    [TestCase(false, false, 401)]
+    [TestCase(true, false, 503)]
+    [TestCase(false, true, 503)]
+    public async Task A_token_is_called_invalid_only_if_the_node_has_all_tokens(bool hasNone, bool mayBeStale, int status)
+    {
+        (_host.AwaitsTokens, _host.MayHaveStaleTokens) = (hasNone, mayBeStale);
+        var unknown = $"Authorization: Bearer {Convert.ToHexString(new byte[AccessToken.SecretBytes])}";
+
+        (await StatusOfAsync($"HTTP/1.1\r\nHost: x\r\n{unknown}\r\n")).ShouldBe($"HTTP/1.1 {status}");
+        (await StatusOfAsync("HTTP/1.1\r\nHost: x\r\n")).ShouldBe("HTTP/1.1 401");
+        (await StatusOfAsync(s_head)).ShouldBe("HTTP/1.1 200");
+
+        async Task<string> StatusOfAsync(string head) =>
+            await StatusLineAsync(Own(await _api.BeginAsync($"GET /v1/whoami {head}\r\n")));
+    }
+
     [Test]
     public async Task A_client_beyond_the_connection_limit_gets_429_until_a_slot_is_free()
     {

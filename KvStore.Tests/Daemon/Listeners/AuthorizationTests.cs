@@ -45,6 +45,30 @@ internal sealed partial class AuthorizationTests
     }
 
     [Test]
+    public void Watches_histories_and_sizes_need_their_whole_prefix([Values("shop/", "shop/7", "sho", "", "mail/")] string text)
+    {
+        var prefix = BytesOf(text);
+        var poll = new ChangesRequest { Prefix = prefix, PartitionCount = 16, Watcher = 1, Positions = [] };
+        (FrameType, byte[])[] requests =
+        [
+            (FrameType.Changes, RandomMessages.Bytes(poll.Encode)),
+            (FrameType.KeyHistory, RandomMessages.Bytes(new KeyHistoryRequest(HistoryScope.Prefix, prefix).Encode)),
+            (FrameType.Sizes, RandomMessages.Bytes(new SizesRequest(0, prefix).Encode)),
+        ];
+
+        requests.Select(request => RefusalOf(request, AccessRole.Read, "shop/")).Distinct()
+            .ShouldBe([text.StartsWith("shop/", StringComparison.Ordinal) ? "" : OnlyReadsShop]);
+    }
+
+    [Test]
+    public void A_snapshot_needs_a_backup_token_for_all_keys(
+        [Values(FrameType.Export, FrameType.Cut, FrameType.Tokens)] FrameType type)
+    {
+        RefusalOf((type, []), AccessRole.Backup).ShouldBe("");
+        RefusalOf((type, []), AccessRole.Backup, "shop/").ShouldStartWith(Denied);
+    }
+
+    [Test]
     public void A_service_reports_only_on_prefixes_that_it_may_read()
     {
         RefusalOf(Report("shop/env/"), AccessRole.Read, "shop/").ShouldBe("");

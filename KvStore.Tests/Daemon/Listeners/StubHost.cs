@@ -62,6 +62,13 @@ internal sealed class StubHost : IListenerHost
         return this;
     }
 
+    /// <summary>Makes it a member of an open cluster.</summary>
+    public StubHost Open()
+    {
+        Cluster = new ClusterFile(Topology.Form(1, 16, Clusters.Of(3), isSecured: false), _clusterSecret);
+        return this;
+    }
+
     /// <summary>Call it after <see cref="Secure"/>.</summary>
     public void SetLevel(FeatureLevel level) => Cluster = new ClusterFile(Cluster!.Topology.Next(Cluster.Topology.Members, level: level), _clusterSecret);
 
@@ -75,9 +82,9 @@ internal sealed class StubHost : IListenerHost
 
     public string Name => "n1";
 
-    public bool AwaitsTokens => false;
+    public bool AwaitsTokens { get; set; }
 
-    public bool MayHaveStaleTokens => false;
+    public bool MayHaveStaleTokens { get; set; }
 
     public Core.Primitives.NodeId Self => new(1);
 

@@ -76,13 +76,58 @@ public sealed class SnapshotFileTests
     [Test]
     public void A_part_of_a_partition_that_does_not_exist_is_found()
     {
-        var file = new MemoryStream();
-        var writer = new SnapshotWriter(file, new SnapshotHead(7, 9, Partitions: 1, 1, "0.1.0"));
-        using var part = new FrameBuffer();
-        SnapshotPart.Pack(part, partition: 1, attempt: 1, number: 0, SnapshotFiles.Records(("a"u8.ToArray(), [], 1, 0)));
-        writer.Append(part);
-        writer.Complete(new SnapshotEnd(1, [new SnapshotPartition(1, 0, 3, 50, default)]));
-        Should.Throw<SnapshotException>(() => Verify(file.ToArray())).Message.ShouldContain("there is no partition 1");
+        var file = FileOf(partition: 1, SnapshotFiles.Records(("a"u8.ToArray(), [], 1, 0)), [new(1, 0, 3, 50, default)]);
+        Should.Throw<SnapshotException>(() => Verify(file)).Message.ShouldContain("there is no partition 1");
+    }
+
+    [TestCase("another value", "do not match their number and digest")]
+    [TestCase("a lost part", "do not match their number and digest")]
+    [TestCase("another attempt", "do not match their number and digest")]
+    [TestCase("a further partition", "1 partitions according to the head, and 2 according to the end")]
+    [TestCase("an increment", "has changes where all records are expected")]
+    public void An_end_that_contradicts_the_records_is_found(string contradiction, string message)
+    {
+        var records = SnapshotFiles.Records(("a"u8.ToArray(), [1], 1, 0));
+        var other = SnapshotTally.Of(SnapshotFiles.Records(("a"u8.ToArray(), [2], 1, 0)));
+        var right = new SnapshotPartition(Attempt: 1, Parts: 1, 3, 50, SnapshotTally.Of(records));
+        SnapshotPartition[] wrong = contradiction switch
+        {
+            "another value" => [right with { Tally = other }],
+            "a lost part" => [right with { Parts = 2 }],
+            "another attempt" => [right with { Attempt = 2 }],
+            "a further partition" => [right, right],
+            _ => [right with { IsIncremental = true }],
+        };
+
+        Verify(FileOf(0, records, [right])).Tally.Records.ShouldBe(1UL);
+        Should.Throw<SnapshotException>(() => Verify(FileOf(0, records, wrong))).Message.ShouldContain(message);
+    }
+
+    /// <summary>A record has flags, the lengths of key and value, a time, and then an extension, its key and value.</summary>
+    [TestCase("10 0100 01000000 0100000000000000 0400 80010007 61 62", null, Description = "an optional field")]
+    [TestCase("10 0100 01000000 0100000000000000 0400 7f010007 61 62", "the field 127, which only a newer release")]
+    [TestCase("20 0100 01000000 0100000000000000 61 62", "flags 0x20, which only a newer release")]
+    [TestCase("00 0000 01000000 0100000000000000 62", "a key of 0 bytes")]
+    [TestCase("00 0100 01000001 0100000000000000 61", "a value of 16777217")]
+    [TestCase("00 0100 02000000 0100000000000000 61 62", "the records end within one")]
+    public void A_record_is_read_whole_or_refused(string hex, string? message)
+    {
+        var bytes = Convert.FromHexString(hex.Replace(" ", ""));
+        if (message is null) SnapshotTally.Of(bytes).Bytes.ShouldBe(2UL);
+        else Should.Throw<SnapshotException>(() => SnapshotTally.Of(bytes)).Message.ShouldContain(message);
+    }
+
+    [TestCase((byte)(SnapshotBlockKind.FirstOptional - 1), "which this release does not know")]
+    [TestCase((byte)SnapshotBlockKind.End, "the snapshot is corrupt")]
+    [TestCase(byte.MaxValue, null)]
+    public void Only_an_optional_block_may_be_unreadable(byte kind, string? message)
+    {
+        var afterHead = 8 + SnapshotBlock.HeadBytes + BitConverter.ToInt32(s_small, 16);
+        byte[] file = [.. s_small[..afterHead], .. new byte[8], 1, 0, 0, 0, kind, 0, .. s_small[afterHead..]];
+        SnapshotFiles.Repair(file);
+
+        if (message is null) Verify(file).Tally.Records.ShouldBe(4UL);
+        else Should.Throw<SnapshotException>(() => Verify(file)).Message.ShouldContain(message);
     }
 
     [Test]
@@ -107,6 +152,18 @@ public sealed class SnapshotFileTests
         // A byte that moves from the key to the value makes another record.
         SnapshotTally.Of(SnapshotFiles.Records(("ab"u8.ToArray(), "c"u8.ToArray(), 1, 0))).Digest
             .ShouldNotBe(SnapshotTally.Of(SnapshotFiles.Records(("a"u8.ToArray(), "bc"u8.ToArray(), 1, 0))).Digest);
+    }
+
+    /// <summary>A file with one part, whose head states one partition.</summary>
+    private static byte[] FileOf(ushort partition, byte[] records, SnapshotPartition[] end)
+    {
+        var file = new MemoryStream();
+        var writer = new SnapshotWriter(file, new SnapshotHead(7, 9, Partitions: 1, 1, "0.1.0"));
+        using var part = new FrameBuffer();
+        SnapshotPart.Pack(part, partition, attempt: 1, number: 0, records);
+        writer.Append(part);
+        writer.Complete(new SnapshotEnd(1, end));
+        return file.ToArray();
     }
 
     private static SnapshotEnd Verify(byte[] file) => SnapshotCheck.Run(new SnapshotReader(new MemoryStream(file)));

@@ -91,6 +91,20 @@ public sealed class ManifestLogTests
     }
 
     [Test]
+    public void A_CURRENT_of_a_newer_format_is_no_corruption()
+    {
+        var disk = NewDisk(1);
+        CurrentFile.Write(disk, Directory, 1);
+        var content = disk.Content("/m/CURRENT");
+        content[8]++;
+        BitConverter.TryWriteBytes(content.AsSpan(24), StableHash.Of(content.AsSpan(0, 24)));
+        disk.SetContent("/m/CURRENT", content);
+
+        Should.Throw<NewerReleaseException>(() => CurrentFile.Read(disk, Directory))
+            .Message.ShouldContain("install the newer release");
+    }
+
+    [Test]
     public void A_flipped_bit_in_CURRENT_is_detected()
     {
         var disk = NewDisk(1);

@@ -2,6 +2,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Table;
+using KvStore.Tests.Fuzzing.Targets;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -78,6 +79,66 @@ public sealed class TableTests
             error.Path.ShouldBe(path);
             error.Offset.ShouldBeInRange(0, content.Length);
         }
+    }
+
+    /// <summary>A bug or bad memory can corrupt a block before it gets its checksum.</summary>
+    [Test]
+    public void A_broken_structure_with_right_checksums_is_corruption([Values] bool isLookup)
+    {
+        var (disk, path, causes) = (NewDisk(), $"{Directory}/000007.sst", new HashSet<string>());
+        var records = DrawRecords(new Prng(7), 6);
+        if (!isLookup) records[StorageKeyOf("zeros")] = (Records.Info(1), new byte[TableFormat.LargeValueBytes]);
+        var info = Write(disk, records);
+        var content = disk.Content(path);
+        foreach (var (at, wrong) in from at in Enumerable.Range(0, content.Length) from b in (byte[])[0, 0xff] select (at, b))
+        {
+            var broken = content.ToArray();
+            broken[at] = wrong;
+            TableTargets.Repair(broken, info.FileNumber);
+            disk.SetContent(path, broken);
+            using var cache = new BlockCache(1 << 20, poison: true);
+            try
+            {
+                using var table = TableReader.Open(disk, path, info, cache);
+                using var cursor = new TableCursor(table, BlockAccess.Cached);
+                if (isLookup) _ = records.Keys.Count(key => IsFound(table, key));
+                else for (cursor.Seek([]); cursor.IsValid; cursor.Next()) _ = cursor.Value;
+            }
+            catch (CorruptionException corruption)
+            {
+                corruption.Path.ShouldBe(path);
+                causes.Add(corruption.What);
+            }
+
+            cache.Dispose();
+            cache.UsedBytes.ShouldBe(0, $"a block is still held after byte {at} was changed");
+        }
+
+        causes.ShouldContain("an index entry is broken");
+        causes.ShouldContain("a record header is broken, or of a newer release");
+    }
+
+    [Test]
+    public void A_compressed_block_that_is_shorter_than_its_trailer_says_is_corruption()
+    {
+        var stored = new byte[BlockCodec.MaxStoredBytes(1_000)];
+        var address = BlockCodec.Store(new byte[1_000], BlockKind.Data, compress: true, fileNumber: 7, offset: 0, stored);
+        stored = stored[..(address.Length + TableFormat.TrailerBytes)];
+
+        Should.Throw<CorruptionException>(() => BlockCodec.Decompress(stored, new byte[1_001], "t", 0))
+            .What.ShouldBe("a block that does not decompress");
+    }
+
+    [Test]
+    public void The_check_of_a_table_compares_its_records_with_the_manifest()
+    {
+        var (disk, problems) = (NewDisk(), new List<string>());
+        var info = Write(disk, DrawRecords(new Prng(6), 10));
+        using var cache = new BlockCache(1 << 20, poison: true);
+
+        new TableCheck(disk, Directory, info with { Records = 11 }, cache, (_, _, what) => problems.Add(what)).Run();
+
+        problems.ShouldHaveSingleItem().ShouldEndWith("the manifest 11 records");
     }
 
     [Test]

@@ -20,6 +20,7 @@ internal sealed class WalOnLoopTests
     private HeldSyncs _files = null!;
     private EventLoops _loops = null!;
     private WriteAheadLog _log = null!;
+    private WalListenerLog _listener = null!;
     private ulong _index;
 
     [SetUp]
@@ -64,6 +65,21 @@ internal sealed class WalOnLoopTests
         _files.Syncers.ShouldBe(["loop-0", "wal"]);
     }
 
+    [Test]
+    public void A_sync_that_fails_on_the_loop_stops_the_log_and_confirms_nothing()
+    {
+        AwaitDurable(Submit(1));
+        _files.Failure = new DiskException("fdatasync", "segment", 5, "Input/output error");
+        Submit(1);
+        Eventually.Holds(() => _listener.Failure is not null);
+
+        // The kernel reports a lost write only once, so a second sync would succeed.
+        _files.Failure = null;
+        _log.Dispose();
+        (_listener.Failures, _listener.Durable, _log.Durable).ShouldBe((1, new Lsn(1), new Lsn(1)));
+        _files.Syncers.ShouldBe(["loop-0", "loop-0"]);
+    }
+
     /// <summary>Either thread may open a segment.</summary>
     [Test]
     public void Records_of_both_threads_survive_a_restart()
@@ -82,7 +98,7 @@ internal sealed class WalOnLoopTests
 
     private WriteAheadLog OpenLog() => WriteAheadLog.Open(
         _files, _directory.FullName, Options, WalHarness.Identity, new Prng(1), new SystemClock(), new ThreadPoolScheduler(_fatal.Enqueue, _loops),
-        new WalListenerLog(), new WalModel()).Log!;
+        _listener = new WalListenerLog(), new WalModel()).Log!;
 
     private Lsn Submit(int records)
     {
@@ -106,6 +122,8 @@ internal sealed class WalOnLoopTests
         public ManualResetEventSlim Gate { get; } = new(initialState: true);
 
         public ConcurrentQueue<string?> Syncers { get; } = new();
+
+        public DiskException? Failure { get; set; }
 
         public IFile Open(string path, FileOpenMode mode) => mode == FileOpenMode.WriteDirect ? new HeldFile(this, _os.Open(path, mode)) : _os.Open(path, mode);
 
@@ -137,6 +155,7 @@ internal sealed class WalOnLoopTests
         {
             owner.Syncers.Enqueue(Thread.CurrentThread.Name);
             owner.Gate.Wait();
+            if (owner.Failure is { } failure) throw failure;
             file.DataSync();
         }
 
