@@ -149,14 +149,6 @@ internal sealed class DocumentWriter : IDisposable
         return this;
     }
 
-    public DocumentWriter Numbers(string name, IEnumerable<int> values)
-    {
-        Json.WriteStartArray(name);
-        foreach (var value in values) Json.WriteNumberValue(value);
-        Json.WriteEndArray();
-        return this;
-    }
-
     public static string MomentText(long unixMs) =>
         DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(unixMs, 0, MaxUnixMs)).UtcDateTime
             .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);

@@ -64,8 +64,6 @@ internal static class OperationDocument
 
     public static string JsonSchema() => Fields.JsonSchema(Schema, "A long-running cluster change that moves data.");
 
-    public static string NameOf(OperationKind kind) => kind.ToString().ToLowerInvariant();
-
     private static string StateOf(ClusterOperation operation) => operation.Result.ToString().ToLowerInvariant();
 
     private static string Percent(OperationProgress progress) => HumanText.Percent(progress.Done);

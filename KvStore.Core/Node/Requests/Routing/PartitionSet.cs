@@ -12,8 +12,6 @@ internal sealed class PartitionSet(int partitionCount)
 
     public void Add(PartitionId partition) => _bits[partition.Value / 8] |= (byte)(1 << (partition.Value % 8));
 
-    public bool Contains(PartitionId partition) => (_bits[partition.Value / 8] & (1 << (partition.Value % 8))) != 0;
-
     /// <exception cref="WireException">The length does not fit the number of partitions.</exception>
     public static PartitionSet Read(ReadOnlySpan<byte> bits, int partitionCount)
     {
