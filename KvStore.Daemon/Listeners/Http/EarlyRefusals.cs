@@ -21,7 +21,7 @@ internal sealed class EarlyRefusals
     private const int MaxOutputBytes = 128 << 10;
 
     private readonly Lock _gate = new();
-    private readonly FrameBuffer _output = new();
+    private volatile FrameBuffer? _output;
     private volatile Rule[] _rules = [];
     private volatile bool _wantsSample;
     private volatile byte[]? _sample;
@@ -29,7 +29,7 @@ internal sealed class EarlyRefusals
     private int _droppedBytes;
 
     /// <summary>Whether <see cref="TakeOutput"/> has frames. Any thread.</summary>
-    public bool HasOutput => _output.Length > 0;
+    public bool HasOutput => _output is not null;
 
     /// <summary>The headers and trailers of a refusal, as literals that leave the client's dynamic table alone.</summary>
     private static ReadOnlySpan<byte> Response =>
@@ -66,7 +66,7 @@ internal sealed class EarlyRefusals
             else if (!_isTableDisabled)
             {
                 _isTableDisabled = true;
-                Write(_output, Settings, 0, 0, NoDynamicTable);
+                Write(_output ??= new FrameBuffer(), Settings, 0, 0, NoDynamicTable);
             }
         }
     }
@@ -80,29 +80,30 @@ internal sealed class EarlyRefusals
     {
         var stream = new Http2Frame(opening).Stream;
         if ((next.Type, next.Flags, next.Stream) != (Data, EndStream, stream)) return false;
-        if (_output.Length >= MaxOutputBytes || RuleOf(opening)?.TryShed() != true) return false;
+        if (_output?.Length >= MaxOutputBytes || RuleOf(opening)?.TryShed() != true) return false;
         lock (_gate)
         {
-            Write(_output, Headers, EndHeaders | EndStream, stream, Response);
+            Write(_output ??= new FrameBuffer(), Headers, EndHeaders | EndStream, stream, Response);
             _droppedBytes += next.PayloadBytes;
         }
 
         return true;
     }
 
-    /// <summary>Moves the frames for the client to the link, which must be between two frames. Any thread.</summary>
+    /// <summary>Moves the frames for the client to the link, which must be between two frames. One thread at a time.</summary>
     public void TakeOutput(IBufferWriter<byte> link)
     {
         if (!HasOutput) return;
         lock (_gate)
         {
+            using var output = _output!;
+
             // Kestrel returns only the bytes that it has seen to the client's flow-control window.
             Span<byte> increment = stackalloc byte[sizeof(int)];
             BinaryPrimitives.WriteInt32BigEndian(increment, _droppedBytes);
             if (_droppedBytes > 0) Write(link, WindowUpdate, 0, 0, increment);
-            link.Write(_output.Written);
-            _output.Dispose();
-            _droppedBytes = 0;
+            link.Write(output.Written);
+            (_output, _droppedBytes) = (null, 0);
         }
     }
 
