@@ -66,6 +66,9 @@ internal sealed class RegistryScenario(ClientGroup clients, int members)
     private async Task RegisterAllAsync(Func<int, Jobs> jobsOf)
     {
         await clients.ResizeAsync(members);
+
+        // A cancelled HTTP watch has closed its connection. A node would refuse some of so many handshakes at a time.
+        await clients.StartEachAsync(members, at => clients[at].OpenAsync());
         await Task.WhenAll(Enumerable.Range(0, members).Select(async at =>
         {
             await Task.Delay(ICoordinationClient.RenewalPeriod * at / members, clients.Cancellation);
