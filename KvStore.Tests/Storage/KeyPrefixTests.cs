@@ -61,7 +61,7 @@ internal sealed class KeyPrefixTests
             first.Engine.FlushAll();
         }
 
-        var path = $"{SimEngine.Directory}/{disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst"))}";
+        var path = $"{SimEngine.Directory}/{disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst", StringComparison.Ordinal))}";
         var footer = disk.Content(path)[^TableFormat.FooterBytes..];
         disk.FlipBit(path, offset: BitConverter.ToInt64(footer), bit: 0);
         using var sim = new SimEngine(1, disk);

@@ -41,7 +41,7 @@ internal sealed class PrefixIndexTests
         var store = Create(1);
         Put(store, "a/b/c");
         _sim.Engine.FlushAll();
-        var table = _sim.Disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst"));
+        var table = _sim.Disk.List(SimEngine.Directory).Single(name => name.EndsWith(".sst", StringComparison.Ordinal));
         _sim.Disk.FlipBit($"{SimEngine.Directory}/{table}", offset: 0, bit: 0);
         Reopen();
         store = _sim.Engine.Find(store.Id)!;
