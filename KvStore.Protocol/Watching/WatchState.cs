@@ -95,8 +95,9 @@ internal sealed class WatchState
     /// <summary>Returns the requests that end the polls which nodes still hold.</summary>
     public IEnumerable<ChangesRequest> Close() => _polls.Values.Where(poll => poll.WaitMs > 0).Select(poll => _emptyPoll with { Node = poll.Node });
 
+    /// <param name="arrivedMs">When the reply arrived. It may have waited since then for the user to take an update.</param>
     /// <exception cref="KvException">The copy has become too large.</exception>
-    public void OnReply(ChangesRequest poll, ChangesReply reply, long nowMs)
+    public void OnReply(ChangesRequest poll, ChangesReply reply, long arrivedMs, long nowMs)
     {
         if (!TryEnd(poll)) return;
         (_refusalsInARow, _hasSignal) = (0, _hasSignal || _options.IsQueued);
@@ -108,7 +109,7 @@ internal sealed class WatchState
             {
                 _hasSignal |= _options.IsSignal && (news.BeginsListing || news.Changes.Count > 0);
                 partition.Copy.Apply(_options.IsSignal ? news with { Changes = [] } : news);
-                Serve(partition, reply, isCurrent: !news.Position.IsListing, nowMs);
+                Serve(partition, reply, isCurrent: !news.Position.IsListing, arrivedMs, nowMs);
             }
         }
 
@@ -116,7 +117,7 @@ internal sealed class WatchState
         {
             if (!ReferenceEquals(partition.Poll, poll)) continue;
             if (!reply.IsIncomplete) partition.Copy.Expire(reply.TimeMs);
-            Serve(partition, reply, isCurrent: !reply.IsIncomplete || partition.LostAtMs is null, nowMs);
+            Serve(partition, reply, isCurrent: !reply.IsIncomplete || partition.LostAtMs is null, arrivedMs, nowMs);
         }
 
         if (Math.Max(_copy.Bytes, _partitions.Sum(partition => partition.Copy.ListingBytes)) > _options.MaxBytes)
@@ -161,7 +162,7 @@ internal sealed class WatchState
         var poll = _emptyPoll with
         {
             Node = node,
-            WaitMs = _options.IsQueued && !_copy.IsShown ? HandoverMs : asked.Min(partition => partition.WaitMs),
+            WaitMs = _options.IsQueued && !_copy.IsShown ? HandoverMs : asked.Min(partition => partition.WaitMs(nowMs)),
             Positions = Array.ConvertAll(asked, partition => partition.Copy.Position),
         };
         foreach (var partition in asked) partition.Poll = poll;
@@ -175,9 +176,10 @@ internal sealed class WatchState
         ? only.Copy.Position.Partition == number ? only : null
         : number < _partitions.Length ? _partitions[number] : null;
 
-    private void Serve(Followed partition, ChangesReply reply, bool isCurrent, long nowMs)
+    private void Serve(Followed partition, ChangesReply reply, bool isCurrent, long arrivedMs, long nowMs)
     {
-        (partition.Poll, partition.Node, partition.Failure, partition.TimeMs) = (null, reply.Node, null, reply.TimeMs);
+        (partition.Poll, partition.Node, partition.Failure) = (null, reply.Node, null);
+        (partition.TimeMs, partition.ArrivedMs) = (reply.TimeMs, arrivedMs);
 
         // The first listing may take any time, as long as it makes progress.
         partition.LostAtMs = isCurrent ? null : _copy.IsShown ? partition.LostAtMs ?? nowMs : nowMs;
@@ -221,10 +223,18 @@ internal sealed class WatchState
         /// <summary>The cluster time of the last reply.</summary>
         public ulong TimeMs { get; set; }
 
-        /// <summary>How long a node may hold the next poll. The reply to it tells the time at which the next record expires.</summary>
-        public uint WaitMs => LostAtMs is not null || copy.NextExpiryMs <= TimeMs ? 0 : (uint)Math.Min(Limits.PollMs, copy.NextExpiryMs - TimeMs);
+        /// <summary>When the last reply arrived.</summary>
+        public long ArrivedMs { get; set; }
 
         public KvException Problem =>
             Failure ?? new KvException(KvError.DeadlineExceeded, $"the listing of partition {copy.Position.Partition} is not complete");
+
+        /// <summary>How long a node may hold the next poll. Its reply tells the time at which the next record expires.</summary>
+        public uint WaitMs(long nowMs)
+        {
+            if (LostAtMs is not null) return 0;
+            var timeMs = TimeMs + (ulong)(nowMs - ArrivedMs);
+            return copy.NextExpiryMs <= timeMs ? 0 : (uint)Math.Min(Limits.PollMs, copy.NextExpiryMs - timeMs);
+        }
     }
 }

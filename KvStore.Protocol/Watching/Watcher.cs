@@ -9,7 +9,8 @@ namespace KvStore.Protocol.Watching;
 internal static class Watcher
 {
     /// <summary>The end of a poll. Without a poll, only time has passed.</summary>
-    private readonly record struct Input(ChangesRequest? Poll, ChangesReply? Reply = null, KvException? Failure = null);
+    private readonly record struct Input(
+        ChangesRequest? Poll, ChangesReply? Reply = null, long ArrivedMs = 0, KvException? Failure = null);
 
     public static async IAsyncEnumerable<WatchUpdate> RunAsync(
         IPollTransport transport, byte[] prefix, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellation)
@@ -26,7 +27,7 @@ internal static class Watcher
                 if (transport.IsClosed) throw new KvException(KvError.ConnectionLost, "the client was closed") { Retryable = false };
                 while (inputs.Reader.TryRead(out var input))
                 {
-                    if (input.Reply is { } reply) state.OnReply(input.Poll!, reply, Deadline.NowMs);
+                    if (input.Reply is { } reply) state.OnReply(input.Poll!, reply, input.ArrivedMs, Deadline.NowMs);
                     else if (input.Failure is { } failure) state.OnFailure(input.Poll!, failure, Deadline.NowMs);
                 }
 
@@ -53,7 +54,7 @@ internal static class Watcher
         Input input;
         try
         {
-            input = new Input(poll, await transport.PollAsync(poll).ConfigureAwait(false));
+            input = new Input(poll, await transport.PollAsync(poll).ConfigureAwait(false), Deadline.NowMs);
         }
         catch (KvException failure)
         {

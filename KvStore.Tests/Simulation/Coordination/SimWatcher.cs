@@ -11,7 +11,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
 {
     private const long TimeoutMs = 5_000;
 
-    private readonly Queue<(ChangesRequest Poll, byte[]? Body, KvException? Failure)> _inputs = new();
+    private readonly Queue<(ChangesRequest Poll, byte[]? Body, KvException? Failure, long ArrivedMs)> _inputs = new();
     private HashSet<ushort> _listed = [];
     private WatchState _state = null!;
     private bool _isBusy;
@@ -69,7 +69,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
     {
         while (!_isBusy && Seen.EndedMs == long.MaxValue)
         {
-            while (_inputs.TryDequeue(out var input)) Take(input.Poll, input.Body, input.Failure);
+            while (_inputs.TryDequeue(out var input)) Take(input.Poll, input.Body, input.Failure, input.ArrivedMs);
             var update = _state.TakeUpdate(link.NowMs);
             if (update is not null || (Last is not null && _listed.Count > 0))
             {
@@ -87,7 +87,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
         }
     }
 
-    private void Take(ChangesRequest poll, byte[]? body, KvException? failure)
+    private void Take(ChangesRequest poll, byte[]? body, KvException? failure, long arrivedMs)
     {
         if (failure is not null)
         {
@@ -98,7 +98,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
         var reply = ChangesReply.Decode(body);
         _listed.UnionWith(reply.Partitions.Where(news => news.BeginsListing).Select(news => news.Position.Partition));
         _listed.UnionWith(poll.Positions.Where(position => position.IsListing).Select(position => position.Partition));
-        _state.OnReply(poll, reply, link.NowMs);
+        _state.OnReply(poll, reply, arrivedMs, link.NowMs);
     }
 
     private void Show(WatchUpdate update)
@@ -124,7 +124,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
     private void Send(ChangesRequest poll) =>
         link.Send(NodeFor(poll), FrameType.Changes, poll.Encode, TimeoutMs + poll.WaitMs, (body, failure) =>
         {
-            _inputs.Enqueue((poll, body, failure));
+            _inputs.Enqueue((poll, body, failure, link.NowMs));
             Advance();
         });
 }

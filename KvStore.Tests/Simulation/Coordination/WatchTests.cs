@@ -88,6 +88,21 @@ internal sealed class WatchTests
     }
 
     [Test]
+    public void A_slow_user_does_not_delay_an_expiry([Values] bool isBusyWithThePut)
+    {
+        using var scene = new CoordinationScene();
+        var (watcher, sentMs) = (scene.Watch(), scene.NowMs);
+        if (isBusyWithThePut) watcher.Updated = _ => watcher.Suspend();
+        else watcher.Suspend();
+        scene.Write(scene.Writer.Put(Tag + "brief") with { TtlMs = 2_500 });
+        scene.RunFor(2_000);
+        watcher.Updated = null;
+        watcher.Resume();
+        scene.Await(() => watcher.Events.Any(change => change.Cause == DeleteCause.Expired), 3_000);
+        (scene.NowMs - sentMs).ShouldBeInRange(2_500, 2_700);
+    }
+
+    [Test]
     public void Reports_an_expiry_soon_after_the_clocks_have_jumped_past_it()
     {
         using var scene = new CoordinationScene();
