@@ -22,6 +22,7 @@ internal sealed class WatchLoad : IAsyncDisposable
     private const int Pairs = 100;
     private const int WritePeriodMs = 40;
     private const int EnoughChanges = 100;
+    private const int MaxTtlMs = 5_000;
     private static readonly TimeSpan s_equalWithin = TimeSpan.FromSeconds(5);
 
     /// <summary>An HTTP client notices a dead node only when its wait of ten seconds and its timeout have passed.</summary>
@@ -113,10 +114,15 @@ internal sealed class WatchLoad : IAsyncDisposable
 
     private async Task<bool> CompareAsync(Watcher watcher, Stopwatch watch)
     {
-        var difference = await DifferenceAsync(watcher.Prefix, watcher.DifferenceTo, watch, s_equalWithin);
+        // Records still expire after the writer has paused, and the limit for those changes begins only then.
+        var difference = await CompareWithinAsync(s_equalWithin, mayExpire: true)
+            ?? await CompareWithinAsync(s_equalWithin + TimeSpan.FromMilliseconds(MaxTtlMs), mayExpire: false);
 
         // The topology may have been outdated at the start, if the watcher's last endpoint was removed just before.
         return !HasEndpoint(watcher) || IsEqual($"{watcher}", difference, watch);
+
+        Task<string?> CompareWithinAsync(TimeSpan limit, bool mayExpire) =>
+            DifferenceAsync(watcher.Prefix, scanned => watcher.DifferenceTo(scanned, mayExpire), watch, limit);
     }
 
     private async Task<bool> CompareAsync(ScriptClient script, Stopwatch watch) =>
@@ -173,7 +179,7 @@ internal sealed class WatchLoad : IAsyncDisposable
     {
         var (pair, kind) = (_random.Next(Pairs), _random.Next(4));
         var value = Encoding.UTF8.GetBytes($"{_journal.NowNs}{(kind == 1 ? Expires : "")}");
-        var ttlMs = kind == 1 ? (ulong)_random.Next(100, 5_000) : 0;
+        var ttlMs = kind == 1 ? (ulong)_random.Next(100, MaxTtlMs) : 0;
         var batch = "ab".Select(half => Encoding.UTF8.GetBytes($"{Prefix}{{{pair}}}{half}"))
             .Select(key => kind == 0 ? new WriteOperation(WriteKind.Delete, key) : new WriteOperation(WriteKind.Put, key, value, ttlMs)).ToArray();
         await _writing.WaitAsync();
