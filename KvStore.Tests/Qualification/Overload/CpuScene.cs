@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
+using KvStore.Bench.Reports;
 using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Qualification.Overload;
@@ -14,6 +15,9 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
 
     /// <summary>Refusals begin after a deadline, and then the queue has to drain.</summary>
     private const int OnsetSeconds = 8;
+
+    /// <summary>A shared processor's speed can double within seconds, so both loops alternate, and the median counts.</summary>
+    private const int Rounds = 3;
 
     private const int Keys = 20_000;
     private const double MinGoodput = 0.8;
@@ -59,20 +63,36 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
         using var writer = await WriterGroup.ConnectAsync(
             listener, targets.Select(target => target with { Pipelines = Clients / targets.Count }));
         var warmUp = await PutLoad.ClosedLoopAsync(Keys, Clients, PutAsync, stop);
-        var closed = await PutLoad.ClosedLoopAsync((int)(5 * Keys / warmUp.Seconds), Clients, PutAsync, stop);
-        var capacity = closed.Goodput(0, closed.Seconds);
-        checks.Check($"{name}: a closed loop succeeds ({capacity:F0} puts/s)", closed.Failures == 0, closed.Tally);
+        var capacity = await CapacityAsync(Keys / warmUp.Seconds, PutAsync, stop);
+        var shares = new List<double>();
+        while (shares.Count < (hasManyFlows ? 1 : Rounds))
+        {
+            var (before, round) = (capacity, $"{name}-{shares.Count + 1}");
+            var open = await tenants.RunAsync(
+                round, _prefix, Seconds, () => PutLoad.OpenLoopAsync((int)(2 * before), Seconds, PutAsync, stop), stop);
+            checks.Check($"{round}: the generator lags by less than a second ({open.MaxLag:F2} s)", open.MaxLag < 1);
+            if (!hasManyFlows) capacity = await CapacityAsync(before, PutAsync, stop);
+            var mean = (before + capacity) / 2;
+            shares.Add(open.Goodput(OnsetSeconds, Seconds) / mean);
+            var eachSecond = Enumerable.Range(0, Seconds).Select(second => open.Goodput(second, second + 1) / mean);
+            checks.Log($"{round}: in each second: {string.Join(' ', eachSecond.Select(share => $"{share:F1}"))}");
+        }
 
-        var open = await tenants.RunAsync(
-            name, _prefix, Seconds, () => PutLoad.OpenLoopAsync((int)(2 * capacity), Seconds, PutAsync, stop), stop);
-        checks.Check($"{name}: the generator lags by less than a second ({open.MaxLag:F2} s)", open.MaxLag < 1);
-        var (whole, late) = (open.Goodput(0, Seconds) / capacity, open.Goodput(OnsetSeconds, Seconds) / capacity);
-        var figures = $"{whole:F2} in the whole run, {late:F2} after {OnsetSeconds} s";
-        if (hasManyFlows) checks.Check($"{name}: heavy writes go on ({figures})", late > 0);
-        else checks.Check($"{name}: the goodput stays at {MinGoodput} of the capacity ({figures})", late >= MinGoodput);
-        var eachSecond = Enumerable.Range(0, Seconds).Select(second => open.Goodput(second, second + 1) / capacity);
-        checks.Log($"{name}: in each second: {string.Join(' ', eachSecond.Select(share => $"{share:F1}"))}");
+        var figures = $"{string.Join(", ", shares.Select(share => $"{share:F2}"))} after {OnsetSeconds} s";
+        checks.Check($"{name}: heavy writes go on ({figures})", shares.Min() > 0);
+        if (hasManyFlows) return;
+        var median = Statistics.Median(shares);
+        checks.Check($"{name}: the goodput stays at {MinGoodput} of the capacity ({median:F2})", median >= MinGoodput);
 
         Task<string> PutAsync(int number) => writer.PutAsync($"{_prefix}heavy/{number % Keys}", _value);
+    }
+
+    /// <summary>Runs a closed loop for about five seconds, and returns its rate.</summary>
+    private async Task<double> CapacityAsync(double expectedRate, Func<int, Task<string>> put, CancellationToken stop)
+    {
+        var closed = await PutLoad.ClosedLoopAsync((int)(5 * expectedRate), Clients, put, stop);
+        var capacity = closed.Goodput(0, closed.Seconds);
+        checks.Check($"{name}: a closed loop succeeds ({capacity:F0} puts/s)", closed.Failures == 0, closed.Tally);
+        return capacity;
     }
 }
