@@ -233,7 +233,9 @@ internal sealed class EtcdBackend : IDisposable
         EtcdExchange exchange, WriteFlow flow, int bytes, TimeSpan timeout)
     {
         if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;
+        exchange.Connection.CountWaitingWrite(1);
         var turn = await Admission.EnterAsync(flow, bytes, timeout, isRead: true);
+        exchange.Connection.CountWaitingWrite(-1);
         exchange.Reservation.Release(bytes);
         return turn;
     }

@@ -11,7 +11,14 @@ internal sealed class EtcdConnection : ClientConnection
     /// <summary>About the memory of an open stream. The connection's memory is what limits their number.</summary>
     public const int StreamBytes = 16 << 10;
 
+    /// <summary>As many as the listener admits at a time, so the wait for further calls costs no throughput.</summary>
+    private const int MaxWaitingWrites = 1 << 10;
+
+    /// <summary>Waiting writes leave this much memory to the backlog, and to the calls in progress.</summary>
+    private const long SpareBytes = 8 << 20;
+
     private int _calls;
+    private int _waitingWrites;
 
     public EtcdConnection(AcceptedConnection accepted)
         : base(accepted)
@@ -23,6 +30,11 @@ internal sealed class EtcdConnection : ClientConnection
     public ClientCertificate? Certificate { get; }
 
     public override int Pending => Volatile.Read(ref _calls);
+
+    public override bool IsSaturated => Volatile.Read(ref _waitingWrites) is > 0 and var writes
+        && (writes >= MaxWaitingWrites || Memory.CapacityBytes < SpareBytes);
+
+    public OverloadWindow Window { get; } = new();
 
     /// <summary>Held by the one read or step of a lock that is repeated after a refusal.</summary>
     public SemaphoreSlim RetryTurn { get; } = new(1);
@@ -52,6 +64,9 @@ internal sealed class EtcdConnection : ClientConnection
         Interlocked.Increment(ref _calls);
         return true;
     }
+
+    /// <summary>Counts a write that begins (1) or ends (-1) its wait for admission.</summary>
+    public void CountWaitingWrite(int change) => Interlocked.Add(ref _waitingWrites, change);
 
     public void EndCall()
     {

@@ -119,6 +119,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
 
         // While the backlog is shed, the flow's writes drain, and the listener forgets that the flow is overloaded.
         var isShed = node.Admission.TryShed(flow) || (backlog is { IsOverloaded: true } && node.Admission.IsFull(flow));
+        if (backlog is not null) isShed = connection.Window.TryShed(flow, isShed, node.Admission);
         return isShed ? OverloadCause.ConcurrentWrites : null;
     }
 

@@ -18,16 +18,22 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
     /// <summary>The memory of a request beside its body. So 1,024 small writes fill the window.</summary>
     private const long OverheadBytes = 16 << 10;
 
+    /// <summary>So many writes keep a node busy, unless its disks or links have a long latency.</summary>
+    private const int MinSufficientWrites = 128;
+
     private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<WriteFlow, Flow> _flows = [];
     private long _bytes;
     private int _writes;
+    private int _sufficientWrites = MinSufficientWrites;
     private bool _isTicking;
 
     /// <summary>The number of writes in progress.</summary>
     public int Writes => Volatile.Read(ref _writes);
+
+    public long NowNs => clock.BootTimeNs;
 
     /// <summary>Returns true if the flow is overloaded, and its next write must be refused. That prolongs the overload.</summary>
     public bool TryShed(in WriteFlow key)
@@ -41,6 +47,12 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
         lock (_gate) return _flows.TryGetValue(key, out var flow) && !HasRoom(flow);
     }
 
+    /// <summary>Returns true if a further write of the flow would only add latency, and no throughput.</summary>
+    public bool HasSufficientWrites(in WriteFlow key)
+    {
+        lock (_gate) return _flows.TryGetValue(key, out var flow) && flow.Writes >= _sufficientWrites;
+    }
+
     /// <summary>Waits for a write's turn. Returns null if the write is refused.</summary>
     /// <param name="isRead">Whether the listener has its body. If not, the caller calls <see cref="Turn.OnRead"/>.</param>
     public ValueTask<Turn?> EnterAsync(in WriteFlow key, long bytes, TimeSpan timeout, bool isRead)
@@ -52,7 +64,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
             var turn = new Turn(this, flow, bytes + OverheadBytes, isRead);
             var passesUploads = flow.WaitsForLink && bytes <= OverheadBytes;
             if (passesUploads || (flow.Waiting.Count == 0 && HasRoom(flow))) return new ValueTask<Turn?>(turn.Begin());
-            var waiter = new Waiter(turn, clock.BootTimeNs, StandingQueue.MaxWaitNs((long)timeout.TotalNanoseconds));
+            var waiter = new Waiter(turn, NowNs, StandingQueue.MaxWaitNs((long)timeout.TotalNanoseconds));
             flow.Waiting.Enqueue(waiter);
             if (!_isTicking) _ = KeepTickingAsync();
             return new ValueTask<Turn?>(waiter.Task);
@@ -65,7 +77,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
         lock (_gate)
         {
             foreach (var flow in _flows.Values)
-                if (flow.Waiting.Count > 0) Tick(flow, clock.BootTimeNs);
+                if (flow.Waiting.Count > 0) Tick(flow, NowNs);
             return _isTicking = _flows.Values.Any(flow => flow.Waiting.Count > 0);
         }
     }
@@ -106,9 +118,16 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
 
     private bool TryShed(Flow flow)
     {
-        if (HasRoom(flow) || !flow.Standing.IsOverloaded(clock.BootTimeNs)) return false;
-        flow.Standing.OnExcess(clock.BootTimeNs);
+        if (HasRoom(flow) || !flow.Standing.IsOverloaded(NowNs)) return false;
+        flow.Standing.OnExcess(NowNs);
         return true;
+    }
+
+    /// <summary>As in TCP Vegas, the number grows while writes meet no queue, and shrinks while they do.</summary>
+    private void OnCompleted(long beganNs)
+    {
+        var change = NowNs - beganNs > 4 * host.BaseWriteNs ? -1 : 1;
+        _sufficientWrites = Math.Clamp(_sufficientWrites + change, MinSufficientWrites, (int)(WindowBytes / OverheadBytes));
     }
 
     /// <summary>A flow that waits has a write in progress, so its own completions suffice to wake it.</summary>
@@ -123,6 +142,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
     internal sealed class Turn(ListenerAdmission owner, Flow flow, long bytes, bool isRead) : IDisposable
     {
         private long _unreadBytes = isRead ? 0 : bytes;
+        private long _beganNs;
 
         public long Bytes => bytes;
 
@@ -140,12 +160,14 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
             lock (owner._gate)
             {
                 Count(-1);
+                owner.OnCompleted(_beganNs);
                 owner.Release(flow);
             }
         }
 
         internal Turn Begin()
         {
+            _beganNs = owner.NowNs;
             Count(1);
             return this;
         }
@@ -154,6 +176,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
         {
             owner._writes += sign;
             owner._bytes += sign * bytes;
+            flow.Writes += sign;
             flow.Bytes += sign * bytes;
             flow.UnreadBytes += sign * _unreadBytes;
         }
@@ -162,6 +185,7 @@ internal sealed class ListenerAdmission(IListenerHost host, IClock clock)
     internal sealed class Flow(WriteFlow key)
     {
         public StandingQueue Standing;
+        public int Writes;
         public long Bytes;
         public long UnreadBytes;
 

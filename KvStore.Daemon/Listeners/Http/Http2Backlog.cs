@@ -43,6 +43,9 @@ internal sealed class Http2Backlog
     /// <summary>Whether another round would release frames.</summary>
     public bool HasReady => _others.Count > 0;
 
+    /// <summary>Whether the last round has begun no call, because the connection was saturated.</summary>
+    public bool IsPaused { get; private set; }
+
     /// <summary>Whether the writes among the calls of the last round must be refused. Any thread.</summary>
     public bool MustShed { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
@@ -79,12 +82,14 @@ internal sealed class Http2Backlog
     }
 
     /// <summary>Releases the frames of the next <see cref="CallsPerRound"/> calls.</summary>
-    public void ReleaseRound(IBufferWriter<byte> output, long nowNs)
+    /// <param name="isSaturated">Whether calls must wait here. An overload refuses them instead.</param>
+    public void ReleaseRound(IBufferWriter<byte> output, long nowNs, bool isSaturated = false)
     {
-        MustShed = TryShed(nowNs);
+        MustShed = TryShed(nowNs, isSaturated);
         IsOverloaded = _standing.IsOverloaded(nowNs);
+        IsPaused = isSaturated && !IsOverloaded;
         var lastRefused = _lastRefused;
-        Release(output, CallsPerRound, RefusalsPerRound);
+        Release(output, IsPaused ? 0 : CallsPerRound, RefusalsPerRound);
 
         // Another queue has stood for five seconds. The calls that wait here, or in the client, are as old.
         if (_lastRefused != lastRefused) _standing.OnOverload(nowNs);
@@ -116,13 +121,15 @@ internal sealed class Http2Backlog
         return ((flags & (EndHeaders | EndStream)) == EndHeaders ? _openings : _others, stream);
     }
 
-    private bool TryShed(long nowNs)
+    private bool TryShed(long nowNs, bool isSaturated)
     {
         if (!_openings.TryPeek(out var oldest)) return false;
         var targetNs = StandingQueue.TargetNs(baseWriteNs: 0);
 
         // Only the time since its data arrived can begin an overload. Before that, a call waited for the client's link.
-        _standing.OnWait(_others.TryPeek(out var ready) ? nowNs - ready.ArrivedNs : 0, targetNs, nowNs);
+        // On a saturated connection, the data waits for the listener's flow control instead.
+        var sinceNs = !_others.TryPeek(out var ready) ? nowNs : isSaturated ? oldest.ArrivedNs : ready.ArrivedNs;
+        _standing.OnWait(nowNs - sinceNs, targetNs, nowNs);
         var isLate = _standing.IsOverloaded(nowNs) && nowNs - oldest.ArrivedNs > targetNs;
         if (!isLate && _openings.Count <= MaxCalls) return false;
         _standing.OnExcess(nowNs);

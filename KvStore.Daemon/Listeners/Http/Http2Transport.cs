@@ -16,6 +16,9 @@ internal sealed class Http2Transport : IDuplexPipe
     /// <summary>The time that a client has to take the last frames.</summary>
     private static readonly TimeSpan s_closeTimeout = TimeSpan.FromSeconds(1);
 
+    /// <summary>How often a paused backlog looks for room. The writes that wait for admission last much longer.</summary>
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(5);
+
     private readonly Pipe _input = new(new(readerScheduler: PipeScheduler.Inline, useSynchronizationContext: false));
     private readonly Pipe _output = new(new(useSynchronizationContext: false));
     private readonly ClientConnection _client;
@@ -55,7 +58,12 @@ internal sealed class Http2Transport : IDuplexPipe
             while (true)
             {
                 var reading = link.ReadAsync().AsTask();
-                while (Backlog.HasReady && !reading.IsCompleted) await ReleaseAsync(memory);
+                while (Backlog.HasReady && !reading.IsCompleted)
+                {
+                    if (Backlog.IsPaused) await Task.WhenAny(reading, Task.Delay(s_pause));
+                    if (!await ReleaseAsync(memory)) break;
+                }
+
                 var read = await reading;
                 link.AdvanceTo(Backlog.Add(read.Buffer, NowNs), read.Buffer.End);
                 if (read.IsCompleted || read.IsCanceled || !await ReleaseAsync(memory)) return;
@@ -71,7 +79,7 @@ internal sealed class Http2Transport : IDuplexPipe
     /// <summary>Returns false if Kestrel is done.</summary>
     private async ValueTask<bool> ReleaseAsync(ClientMemory.Buffered memory)
     {
-        Backlog.ReleaseRound(_input.Writer, NowNs);
+        Backlog.ReleaseRound(_input.Writer, NowNs, _client.IsSaturated);
         if (!_client.HasSlot || Backlog.Bytes > MaxBacklogBytes || !memory.TrySet(Backlog.Bytes))
         {
             Backlog.ReleaseAll(_input.Writer);

@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Core.Io;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
@@ -13,11 +12,11 @@ internal sealed class ClientActivityTests
 {
     private static readonly ActivityFilter s_all = ActivityFilter.Of(null);
 
-    private Clock _clock = null!;
+    private ManualClock _clock = null!;
     private ClientActivity _activity = null!;
 
     [SetUp]
-    public void Create() => _activity = new ClientActivity(_clock = new Clock());
+    public void Create() => _activity = new ClientActivity(_clock = new ManualClock());
 
     /// <summary>The bounds are more than six standard deviations wide.</summary>
     [Test]
@@ -108,12 +107,5 @@ internal sealed class ClientActivityTests
         using var body = new FrameBuffer();
         GetRequest.Encode(body, ReadConsistency.Local, Encoding.UTF8.GetBytes(key), default, sizesOnly: false);
         _activity.OnRequest(Token(token), FrameType.Get, body.Written);
-    }
-
-    private sealed class Clock : IClock
-    {
-        public long BootTimeNs { get; set; }
-
-        public long WallMs => 0;
     }
 }

@@ -1,5 +1,4 @@
 using System.Net;
-using KvStore.Core.Io;
 using KvStore.Daemon.Listeners;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
@@ -37,7 +36,7 @@ internal sealed class HandshakeQueueTests
     [Test]
     public void A_burst_of_one_host_waits_within_the_free_slots_and_delays_no_other_host()
     {
-        var (limits, remote) = (new HandshakeLimits(new StubHost(), new StoppedClock(), NullLogger.Instance), IPEndPoint.Parse("127.0.0.2:1"));
+        var (limits, remote) = (new HandshakeLimits(new StubHost(), new ManualClock(), NullLogger.Instance), IPEndPoint.Parse("127.0.0.2:1"));
         var begun = Enumerable.Range(0, PendingHandshakes<Stream>.MaxOfHost).Select(_ => new MemoryStream()).ToList();
         begun.ForEach(connection => limits.Begin(connection, remote));
         Task<bool>[] turns = [.. ((IPEndPoint[])[remote, remote, remote, IPEndPoint.Parse("127.0.0.3:1")]).Select(one => limits.WaitToConnectAsync(one, 2))];
@@ -51,7 +50,7 @@ internal sealed class HandshakeQueueTests
     [Test]
     public void Only_a_host_with_an_admitted_client_may_abandon_many_handshakes([Values] bool isAdmitted)
     {
-        var limits = new HandshakeLimits(new StubHost(), new StoppedClock(), NullLogger.Instance);
+        var limits = new HandshakeLimits(new StubHost(), new ManualClock(), NullLogger.Instance);
         var remote = IPEndPoint.Parse("127.0.0.2:1");
         limits.Begin(Stream.Null, remote);
         if (isAdmitted) limits.Admit(Stream.Null);
@@ -64,7 +63,7 @@ internal sealed class HandshakeQueueTests
     [Test]
     public void The_log_counts_the_connections_that_time_out_in_their_handshake_or_before_it()
     {
-        var (clock, log) = (new StoppedClock(), new CollectedLog());
+        var (clock, log) = (new ManualClock(), new CollectedLog());
         var (limits, remote) = (new HandshakeLimits(new StubHost(), clock, log), IPEndPoint.Parse("127.0.0.2:1"));
         for (var i = 0; i < PendingHandshakes<Stream>.MaxOfHost; i++) limits.Begin(new MemoryStream(), remote);
         var turn = limits.WaitToConnectAsync(remote, 1);
@@ -80,11 +79,4 @@ internal sealed class HandshakeQueueTests
     }
 
     private static bool?[] Outcomes(Task<bool>[] turns) => [.. turns.Select(turn => turn.IsCompleted ? turn.Result : (bool?)null)];
-
-    private sealed class StoppedClock : IClock
-    {
-        public long BootTimeNs { get; set; }
-
-        public long WallMs => 0;
-    }
 }

@@ -20,6 +20,7 @@ internal sealed class Http2BacklogTests
     private int _added;
     private int _opened = -1, _finished = -1;
     private long _nowNs;
+    private bool _isSaturated;
 
     public Http2BacklogTests() => _sent.Write(Preface);
 
@@ -92,6 +93,33 @@ internal sealed class Http2BacklogTests
     }
 
     [Test]
+    public void A_saturated_connection_begins_no_call_until_it_has_room()
+    {
+        Step(opens: 1_000, finishes: 1_000);
+        var released = _released.WrittenCount;
+
+        _isSaturated = true;
+        while (_nowNs < 3_000 * Ms) Step(0, 0).ShouldBeFalse();
+        (_backlog.IsPaused, _released.WrittenCount).ShouldBe((true, released));
+
+        _isSaturated = false;
+        while (_backlog.HasReady) Step(0, 0).ShouldBeFalse();
+        (_backlog.IsPaused, _released.WrittenCount).ShouldBe((false, _sent.WrittenCount));
+    }
+
+    [Test]
+    public void A_connection_that_stays_saturated_for_five_seconds_is_shed()
+    {
+        _isSaturated = true;
+        Step(opens: 1_000, finishes: 1_000);
+
+        while (_nowNs < 5_000 * Ms) Step(0, 0).ShouldBeFalse();
+        while (_backlog.HasReady) Step(0, 0).ShouldBeTrue();
+
+        _nowNs.ShouldBeLessThan(5_500 * Ms);
+    }
+
+    [Test]
     public void After_an_early_refusal_a_long_backlog_is_shed_at_once_until_the_refusals_end()
     {
         var isFlowOverloaded = true;
@@ -143,6 +171,6 @@ internal sealed class Http2BacklogTests
     {
         var input = new ReadOnlySequence<byte>(_sent.WrittenMemory[_added..end]);
         _added += (int)input.Slice(0, _backlog.Add(input, _nowNs)).Length;
-        _backlog.ReleaseRound(_released, _nowNs);
+        _backlog.ReleaseRound(_released, _nowNs, _isSaturated);
     }
 }

@@ -53,7 +53,7 @@ public sealed class TlsHandshakePoolTests
     [Test]
     public void A_flood_gets_only_the_quota_of_handshakes_at_normal_priority()
     {
-        var clock = new SetClock();
+        var clock = new ManualClock();
         using var priority = new PriorityHandshakes(_scheduler, clock);
         Flood().ShouldBe(PriorityHandshakes.Burst);
         clock.BootTimeNs += 1_000_000_000;
@@ -101,12 +101,5 @@ public sealed class TlsHandshakePoolTests
 
         public ILane CreateLane(string name, bool inBackground) =>
             inBackground ? new SimScheduler(1).CreateLane(name, inBackground) : _threads.CreateLane(name, inBackground);
-    }
-
-    private sealed class SetClock : IClock
-    {
-        public long BootTimeNs { get; set; }
-
-        public long WallMs => 0;
     }
 }
