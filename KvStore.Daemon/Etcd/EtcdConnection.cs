@@ -11,7 +11,7 @@ internal sealed class EtcdConnection : ClientConnection
     /// <summary>About the memory of an open stream. The connection's memory is what limits their number.</summary>
     public const int StreamBytes = 16 << 10;
 
-    /// <summary>As many as the listener admits at a time, so the wait for further calls costs no throughput.</summary>
+    /// <summary>As many as the listener admits at a time, so backpressure never leaves the listener idle.</summary>
     private const int MaxWaitingWrites = 1 << 10;
 
     /// <summary>Waiting writes leave this much memory to the backlog, and to the calls in progress.</summary>
@@ -31,7 +31,7 @@ internal sealed class EtcdConnection : ClientConnection
 
     public override int Pending => Volatile.Read(ref _calls);
 
-    public override bool IsSaturated => Volatile.Read(ref _waitingWrites) is > 0 and var writes
+    public override bool NeedsBackpressure => Volatile.Read(ref _waitingWrites) is > 0 and var writes
         && (writes >= MaxWaitingWrites || Memory.CapacityBytes < SpareBytes);
 
     public OverloadWindow Window { get; } = new();

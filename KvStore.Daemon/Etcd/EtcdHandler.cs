@@ -97,7 +97,11 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
     /// <summary>Returns true if a write must be refused before it is read, and counts the refusal.</summary>
     private bool TryShed(EtcdConnection connection, in WriteFlow flow, Author? author)
     {
-        if (CauseToShed(connection, flow) is not { } cause) return false;
+        // A deletion may release a lock, so the overload of its connection does not count against it.
+        var backlog = flow.TakesSpace ? connection.Http.Http2?.Backlog : null;
+        var waitsTooLong = backlog is { MustShed: true };
+        if (!waitsTooLong && !TryShedBeyondWindow(connection, backlog, flow)) return false;
+        var cause = waitsTooLong ? OverloadCause.ConnectionBacklog : OverloadCause.ConcurrentWrites;
         node.Host.NoteOverload(cause, RequestKind.Put);
         node.Host.Activity.OnEtcdError(author, GrpcCode.ResourceExhausted);
         return true;
@@ -111,16 +115,13 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         transport.Backlog.Refusals.AddRule(stream, () => TryShed(connection, flow, author));
     }
 
-    /// <summary>Returns why a write must be refused before it is read, or null. A deletion may release a lock.</summary>
-    private OverloadCause? CauseToShed(EtcdConnection connection, in WriteFlow flow)
+    /// <summary>Returns true if an overloaded flow has no room for another write. That prolongs its overload.</summary>
+    private bool TryShedBeyondWindow(EtcdConnection connection, Http2Backlog? backlog, in WriteFlow flow)
     {
-        var backlog = flow.TakesSpace ? connection.Http.Http2?.Backlog : null;
-        if (backlog is { MustShed: true }) return OverloadCause.ConnectionBacklog;
-
         // While the backlog is shed, the flow's writes drain, and the listener forgets that the flow is overloaded.
-        var isShed = node.Admission.TryShed(flow) || (backlog is { IsOverloaded: true } && node.Admission.IsFull(flow));
-        if (backlog is not null) isShed = connection.Window.TryShed(flow, isShed, node.Admission);
-        return isShed ? OverloadCause.ConcurrentWrites : null;
+        var admission = node.Admission;
+        var isExcess = admission.TryShed(flow) || (backlog is { IsOverloaded: true } && admission.IsFull(flow));
+        return backlog is null ? isExcess : connection.Window.TryShed(flow, isExcess, admission);
     }
 
     private EtcdException Overloaded(EtcdExchange exchange, EtcdMethod method)

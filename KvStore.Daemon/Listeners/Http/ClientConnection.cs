@@ -64,7 +64,7 @@ internal abstract class ClientConnection : IClientConnection, IDisposable
     public abstract int Pending { get; }
 
     /// <summary>Whether so many of its writes wait for admission that no further call should begin.</summary>
-    public virtual bool IsSaturated => false;
+    public virtual bool NeedsBackpressure => false;
 
     public long SilentMs => Environment.TickCount64 - Volatile.Read(ref _lastRequestMs);
 

@@ -53,7 +53,7 @@ internal sealed class EarlyRefusals
     {
         lock (_gate)
         {
-            // Only one opening is kept at a time. An offer for a later call shows that none will come for this one.
+            // Only one HEADERS frame is sampled at a time. Once a rule is offered for it or a later one, take another.
             var sample = _sample;
             var sampled = sample is null ? 0 : new Http2Frame(sample).Stream;
             if (stream >= sampled) _wantsSample = true;

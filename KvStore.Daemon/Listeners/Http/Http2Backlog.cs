@@ -43,7 +43,7 @@ internal sealed class Http2Backlog
     /// <summary>Whether another round would release frames.</summary>
     public bool HasReady => _others.Count > 0;
 
-    /// <summary>Whether the last round has begun no call, because the connection was saturated.</summary>
+    /// <summary>Whether the last round has applied backpressure, and so has begun no call.</summary>
     public bool IsPaused { get; private set; }
 
     /// <summary>Whether the writes among the calls of the last round must be refused. Any thread.</summary>
@@ -82,16 +82,16 @@ internal sealed class Http2Backlog
     }
 
     /// <summary>Releases the frames of the next <see cref="CallsPerRound"/> calls.</summary>
-    /// <param name="isSaturated">Whether calls must wait here. An overload refuses them instead.</param>
-    public void ReleaseRound(IBufferWriter<byte> output, long nowNs, bool isSaturated = false)
+    /// <param name="needsBackpressure">Whether calls must wait here. An overload refuses them instead.</param>
+    public void ReleaseRound(IBufferWriter<byte> output, long nowNs, bool needsBackpressure = false)
     {
-        MustShed = TryShed(nowNs, isSaturated);
+        MustShed = TryShed(nowNs, needsBackpressure);
         IsOverloaded = _standing.IsOverloaded(nowNs);
-        IsPaused = isSaturated && !IsOverloaded;
+        IsPaused = needsBackpressure && !IsOverloaded;
         var lastRefused = _lastRefused;
         Release(output, IsPaused ? 0 : CallsPerRound, RefusalsPerRound);
 
-        // Another queue has stood for five seconds. The calls that wait here, or in the client, are as old.
+        // An early refusal means that the listener's queue has not drained for 5 s. The calls here are as old.
         if (_lastRefused != lastRefused) _standing.OnOverload(nowNs);
 
         // A few calls begin without their data, because a client may wait for the response's headers first.
@@ -121,14 +121,14 @@ internal sealed class Http2Backlog
         return ((flags & (EndHeaders | EndStream)) == EndHeaders ? _openings : _others, stream);
     }
 
-    private bool TryShed(long nowNs, bool isSaturated)
+    private bool TryShed(long nowNs, bool needsBackpressure)
     {
         if (!_openings.TryPeek(out var oldest)) return false;
         var targetNs = StandingQueue.TargetNs(baseWriteNs: 0);
 
         // Only the time since its data arrived can begin an overload. Before that, a call waited for the client's link.
-        // On a saturated connection, the data waits for the listener's flow control instead.
-        var sinceNs = !_others.TryPeek(out var ready) ? nowNs : isSaturated ? oldest.ArrivedNs : ready.ArrivedNs;
+        // Under backpressure, the data waits for the listener's flow control instead.
+        var sinceNs = _others.TryPeek(out var ready) ? (needsBackpressure ? oldest : ready).ArrivedNs : nowNs;
         _standing.OnWait(nowNs - sinceNs, targetNs, nowNs);
         var isLate = _standing.IsOverloaded(nowNs) && nowNs - oldest.ArrivedNs > targetNs;
         if (!isLate && _openings.Count <= MaxCalls) return false;

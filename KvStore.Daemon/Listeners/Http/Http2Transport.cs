@@ -79,7 +79,7 @@ internal sealed class Http2Transport : IDuplexPipe
     /// <summary>Returns false if Kestrel is done.</summary>
     private async ValueTask<bool> ReleaseAsync(ClientMemory.Buffered memory)
     {
-        Backlog.ReleaseRound(_input.Writer, NowNs, _client.IsSaturated);
+        Backlog.ReleaseRound(_input.Writer, NowNs, _client.NeedsBackpressure);
         if (!_client.HasSlot || Backlog.Bytes > MaxBacklogBytes || !memory.TrySet(Backlog.Bytes))
         {
             Backlog.ReleaseAll(_input.Writer);

@@ -71,6 +71,27 @@ internal sealed class EtcdRefusalTests
         }
     }
 
+    [Test]
+    [Slow]
+    public async Task A_flood_waits_in_its_connection_instead_of_exhausting_the_memory()
+    {
+        // The memory has room for about 6,000 calls. These are so small that they fit into the flow-control window.
+        const int Puts = 8_000;
+        const byte Ping = 6;
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var client = new Client(listener.Port);
+        var headers = HeadersOf("KV/Put", shop.Token!);
+
+        for (var i = 0; i < Puts; i++) client.Send(headers, EtcdClient.Put("k", ""));
+        client.Raw.Send(Ping, 0, 0, new byte[8]);
+
+        // The ping waits behind the calls, until the overload refuses them.
+        while (client.Raw.Read().Type is not Ping and var type) type.ShouldNotBe(GoAway);
+        listener.Host.Notes.ShouldContain(OverloadCause.ConnectionBacklog.Name);
+        listener.Host.Notes.ShouldNotContain(OverloadCause.Memory.Name);
+    }
+
     private static byte[] WithTimeout(byte[] headers, int ms) =>
         [.. headers, 0, 12, .. "grpc-timeout"u8, 5, .. Encoding.ASCII.GetBytes($"{ms}m")];
 

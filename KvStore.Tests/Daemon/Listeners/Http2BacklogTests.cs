@@ -20,7 +20,7 @@ internal sealed class Http2BacklogTests
     private int _added;
     private int _opened = -1, _finished = -1;
     private long _nowNs;
-    private bool _isSaturated;
+    private bool _needsBackpressure;
 
     public Http2BacklogTests() => _sent.Write(Preface);
 
@@ -93,24 +93,24 @@ internal sealed class Http2BacklogTests
     }
 
     [Test]
-    public void A_saturated_connection_begins_no_call_until_it_has_room()
+    public void No_call_begins_under_backpressure()
     {
         Step(opens: 1_000, finishes: 1_000);
         var released = _released.WrittenCount;
 
-        _isSaturated = true;
+        _needsBackpressure = true;
         while (_nowNs < 3_000 * Ms) Step(0, 0).ShouldBeFalse();
         (_backlog.IsPaused, _released.WrittenCount).ShouldBe((true, released));
 
-        _isSaturated = false;
+        _needsBackpressure = false;
         while (_backlog.HasReady) Step(0, 0).ShouldBeFalse();
         (_backlog.IsPaused, _released.WrittenCount).ShouldBe((false, _sent.WrittenCount));
     }
 
     [Test]
-    public void A_connection_that_stays_saturated_for_five_seconds_is_shed()
+    public void Five_seconds_of_backpressure_are_an_overload()
     {
-        _isSaturated = true;
+        _needsBackpressure = true;
         Step(opens: 1_000, finishes: 1_000);
 
         while (_nowNs < 5_000 * Ms) Step(0, 0).ShouldBeFalse();
@@ -171,6 +171,6 @@ internal sealed class Http2BacklogTests
     {
         var input = new ReadOnlySequence<byte>(_sent.WrittenMemory[_added..end]);
         _added += (int)input.Slice(0, _backlog.Add(input, _nowNs)).Length;
-        _backlog.ReleaseRound(_released, _nowNs, _isSaturated);
+        _backlog.ReleaseRound(_released, _nowNs, _needsBackpressure);
     }
 }

@@ -1,10 +1,11 @@
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Daemon.Etcd;
 using KvStore.Daemon.Listeners;
+using KvStore.Tests.Daemon.Listeners;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Listeners;
+namespace KvStore.Tests.Daemon.Etcd;
 
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
 internal sealed class OverloadWindowTests
