@@ -114,19 +114,19 @@ internal sealed class WatchLoad : IAsyncDisposable
 
     private async Task<bool> CompareAsync(Watcher watcher, Stopwatch watch)
     {
-        // Records still expire after the writer has paused, and the limit for those changes begins only then.
-        var difference = await CompareWithinAsync(s_equalWithin, mayExpire: true)
-            ?? await CompareWithinAsync(s_equalWithin + TimeSpan.FromMilliseconds(MaxTtlMs), mayExpire: false);
+        var difference = await DifferenceAsync(watcher.Prefix, watcher.DifferencesTo, watch, s_equalWithin);
 
         // The topology may have been outdated at the start, if the watcher's last endpoint was removed just before.
         return !HasEndpoint(watcher) || IsEqual($"{watcher}", difference, watch);
-
-        Task<string?> CompareWithinAsync(TimeSpan limit, bool mayExpire) =>
-            DifferenceAsync(watcher.Prefix, scanned => watcher.DifferenceTo(scanned, mayExpire), watch, limit);
     }
 
-    private async Task<bool> CompareAsync(ScriptClient script, Stopwatch watch) =>
-        IsEqual($"{script}", await DifferenceAsync(Prefix, script.DifferenceTo, watch, s_scriptEqualWithin), watch);
+    private async Task<bool> CompareAsync(ScriptClient script, Stopwatch watch)
+    {
+        return IsEqual($"{script}", await DifferenceAsync(Prefix, DifferencesTo, watch, s_scriptEqualWithin), watch);
+
+        List<CopyDifference> DifferencesTo(IReadOnlyList<ScanRecord> scanned) =>
+            script.DifferenceTo(scanned) is { } description ? [new(description)] : [];
+    }
 
     private bool IsEqual(string watcher, string? difference, Stopwatch watch)
     {
@@ -135,10 +135,14 @@ internal sealed class WatchLoad : IAsyncDisposable
         return difference is null;
     }
 
-    /// <summary>Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.</summary>
+    /// <summary>
+    /// Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.
+    /// Records still expire after the writer has paused. The limit for an expiry begins when a scan first shows it.
+    /// </summary>
     private async Task<string?> DifferenceAsync(
-        string prefix, Func<IReadOnlyList<ScanRecord>, string?> differenceTo, Stopwatch watch, TimeSpan limit)
+        string prefix, Func<IReadOnlyList<ScanRecord>, List<CopyDifference>> differencesTo, Stopwatch watch, TimeSpan limit)
     {
+        var since = new Dictionary<CopyDifference, TimeSpan>();
         string? difference = null;
         try
         {
@@ -153,11 +157,14 @@ internal sealed class WatchLoad : IAsyncDisposable
 
         async Task<bool> IsDecidedAsync()
         {
-            var isLate = watch.Elapsed > limit;
+            var began = watch.Elapsed;
             try
             {
-                difference = differenceTo(await ScanAsync(prefix));
-                return difference is null || isLate;
+                var differences = differencesTo(await ScanAsync(prefix));
+                foreach (var each in differences) since.TryAdd(each, each.MayBeExpiry ? watch.Elapsed : TimeSpan.Zero);
+                var oldest = differences.MinBy(each => since[each]);
+                difference = oldest?.Description;
+                return oldest is null || began > since[oldest] + limit;
             }
             catch (KvException failure)
             {

@@ -40,16 +40,16 @@ internal sealed class Watcher : IAsyncDisposable
 
     public int Gaps { get; private set; }
 
-    /// <summary>Describes how the copy differs from the records of a scan; null if it is equal and not stale.</summary>
-    /// <param name="mayExpire">Whether a record with an expiry may be absent on one side.</param>
-    public string? DifferenceTo(IReadOnlyList<ScanRecord> scanned, bool mayExpire)
+    /// <summary>Lists how the copy differs from the records of a scan. Empty if it is equal and not stale.</summary>
+    public List<CopyDifference> DifferencesTo(IReadOnlyList<ScanRecord> scanned)
     {
         lock (_gate)
         {
-            if (_latest is null) return "it has had no update";
-            return Difference("its records", _latest.Records.Values, scanned, mayExpire)
-                ?? Difference("its events", _replayed.Values, scanned, mayExpire)
-                ?? (_latest.IsStale ? $"it is stale: {_latest.StaleReason}" : null);
+            if (_latest is null) return [new("it has had no update")];
+            var differences = Differences("its records", _latest.Records.Values, scanned)
+                .Concat(Differences("its events", _replayed.Values, scanned)).ToList();
+            if (_latest.IsStale) differences.Add(new($"it is stale: {_latest.StaleReason}"));
+            return differences;
         }
     }
 
@@ -64,20 +64,18 @@ internal sealed class Watcher : IAsyncDisposable
 
     private static string NameOf(ReadOnlyMemory<byte> key) => Encoding.UTF8.GetString(key.Span);
 
-    private static string? Difference(
-        string source, IEnumerable<ScanRecord> copy, IReadOnlyList<ScanRecord> scanned, bool mayExpire)
+    private static IEnumerable<CopyDifference> Differences(
+        string source, IEnumerable<ScanRecord> copy, IReadOnlyList<ScanRecord> scanned)
     {
         var (watched, stored) = (copy.ToDictionary(record => NameOf(record.Key)), scanned.ToDictionary(record => NameOf(record.Key)));
         foreach (var key in watched.Keys.Union(stored.Keys))
         {
             var (one, other) = (watched.GetValueOrDefault(key), stored.GetValueOrDefault(key));
             var isAbsent = one.Revision.IsNone || other.Revision.IsNone;
-            if (mayExpire && isAbsent && (one.ExpiresAtMs ?? other.ExpiresAtMs) is not null) continue;
+            var mayBeExpiry = isAbsent && (one.ExpiresAtMs ?? other.ExpiresAtMs) is not null;
             if (one.Revision != other.Revision || one.ExpiresAtMs != other.ExpiresAtMs || !one.Value.Span.SequenceEqual(other.Value.Span))
-                return $"{key} is {Describe(one)} by {source}, and {Describe(other)} by a quorum scan";
+                yield return new($"{key} is {Describe(one)} by {source}, and {Describe(other)} by a quorum scan", mayBeExpiry);
         }
-
-        return null;
 
         static string Describe(ScanRecord record) =>
             record.Revision.IsNone ? "absent" : $"{record.Revision} ({record.Value.Length} bytes, expiry {record.ExpiresAtMs ?? 0})";
