@@ -43,7 +43,7 @@ internal sealed class Http2Backlog
     /// <summary>Whether another round would release frames.</summary>
     public bool HasReady => _others.Count > 0;
 
-    /// <summary>Whether the last round has applied backpressure, and so has begun no call.</summary>
+    /// <summary>Whether the last round has applied backpressure. It has then begun only a few calls that have no data yet.</summary>
     public bool IsPaused { get; private set; }
 
     /// <summary>Whether the writes among the calls of the last round must be refused. Any thread.</summary>
