@@ -119,7 +119,10 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         if (!TryPut(connection, peer, lane)) return;
 
         // Replication completes the writes of all clients. With the share of one client, it would starve on a busy loop.
-        if (lane != PeerLane.Bulk) connection.Prioritize();
+        if (lane == PeerLane.Log) connection.Prioritize(LinkPriority.High);
+
+        // If a busy loop read heartbeats late, this node would take its peers for down.
+        if (lane == PeerLane.Control) connection.Prioritize(LinkPriority.Urgent);
         try
         {
             await FrameReceiver.RunAsync(connection, (in Frame frame) =>

@@ -94,7 +94,7 @@ public sealed class FrameConnection : IDisposable
     internal int EmptyReads => _link.EmptyReads;
 
     /// <inheritdoc cref="ILink.Prioritize"/>
-    internal void Prioritize() => _link.Prioritize();
+    internal void Prioritize(LinkPriority priority) => _link.Prioritize(priority);
 
     /// <summary>The largest length field accepted; raised once the handshake is done.</summary>
     public int FrameLimit { get; set; } = Limits.HandshakeFrameBytes;

@@ -27,7 +27,7 @@ public interface ILink : IDisposable
     void EndSending();
 
     /// <summary>Gives the link precedence over the others that <see cref="TakesTurns"/> with it.</summary>
-    internal void Prioritize()
+    internal void Prioritize(LinkPriority priority)
     {
     }
 }

@@ -43,7 +43,7 @@ public sealed class TlsLink : ILink
 
     int ILink.EmptyReads => _below.EmptyReads;
 
-    void ILink.Prioritize() => _below.Prioritize();
+    void ILink.Prioritize(LinkPriority priority) => _below.Prioritize(priority);
 
     /// <summary>Performs the server side of the handshake.</summary>
     /// <param name="below">The underlying link, which the result owns unless this fails.</param>

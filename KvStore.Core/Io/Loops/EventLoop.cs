@@ -22,6 +22,9 @@ public sealed class EventLoop : IDisposable
     /// </summary>
     private const long PartNs = 2_000_000;
 
+    /// <summary>Under a flood, an iteration can outlast the election timeout. It reads the urgent links at this interval.</summary>
+    private const long UrgentIntervalNs = 50_000_000;
+
     private const ulong TimerNumber = ulong.MaxValue;
 
     /// <summary>The loop that this thread owns.</summary>
@@ -35,6 +38,7 @@ public sealed class EventLoop : IDisposable
     private readonly SystemClock _clock = new();
     private readonly Epoll _epoll = new();
     private readonly ConcurrentDictionary<ulong, LoopLink> _sources = new();
+    private readonly ConcurrentDictionary<ulong, LoopLink> _urgent = new();
     private readonly ConcurrentQueue<IWorkItem> _inbox = new();
     private readonly Action<Exception> _onFatal;
     private readonly LoopTimers _timers = new();
@@ -129,10 +133,20 @@ public sealed class EventLoop : IDisposable
         return number;
     }
 
+    /// <summary>Reads a registered socket between the parts of a long iteration, too. Any thread.</summary>
+    internal void MarkUrgent(ulong number)
+    {
+        if (_sources.TryGetValue(number, out var source)) _urgent[number] = source;
+
+        // Another thread may have closed it meanwhile.
+        if (!_sources.ContainsKey(number)) _urgent.TryRemove(number, out _);
+    }
+
     /// <summary>The socket is about to be closed. Any thread.</summary>
     internal void Forget(ulong number)
     {
         if (_sources.TryRemove(number, out _)) Interlocked.Decrement(ref _sourceCount);
+        _urgent.TryRemove(number, out _);
     }
 
     /// <summary>Runs what has been posted, and ends the threads. Nothing may be posted after that.</summary>
@@ -161,6 +175,7 @@ public sealed class EventLoop : IDisposable
             Volatile.Write(ref _isAsleep, 0);
             for (var taken = 0; taken < MaxItems && _inbox.TryDequeue(out var item); taken++) Take(item);
             var began = Begin();
+            var urgentReadNs = began;
             for (var i = 0; i < events.Count; i++)
             {
                 if (events.NumberOf(i) == TimerNumber) _timers.OnExpired(_clock.BootTimeNs, _due);
@@ -169,6 +184,9 @@ public sealed class EventLoop : IDisposable
                 if (_clock.BootTimeNs - began <= PartNs) continue;
                 End(began);
                 began = Begin();
+                if (began - urgentReadNs < UrgentIntervalNs) continue;
+                urgentReadNs = began;
+                foreach (var (_, urgent) in _urgent) Tell(urgent, isEnding: false);
             }
 
             End(began);

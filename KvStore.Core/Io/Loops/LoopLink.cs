@@ -80,7 +80,11 @@ public sealed class LoopLink : ILink, IWorkItem
 
     public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes) => _sender.SendAsync(bytes);
 
-    void ILink.Prioritize() => HasPriority = true;
+    void ILink.Prioritize(LinkPriority priority)
+    {
+        HasPriority = priority != LinkPriority.Normal;
+        if (priority == LinkPriority.Urgent) _loop.MarkUrgent(_number);
+    }
 
     public void EndSending()
     {

@@ -39,7 +39,8 @@ namespace KvStore.Core.Node.Replicas;
 /// </remarks>
 public sealed class Shard : IWorkItem
 {
-    private const int MaxEventsPerSlice = 512;
+    /// <summary>A slice takes events that arrive while it runs only until it has handled this many.</summary>
+    private const int EventsPerSlice = 512;
 
     /// <summary>After a crash, all unflushed entries are applied again. The shard must serve peers and clients in between.</summary>
     private const int MaxAppliesPerSlice = 4096;
@@ -102,7 +103,7 @@ public sealed class Shard : IWorkItem
 
     internal long NowMs => NowNs / 1_000_000;
 
-    /// <summary>When the shard last took events (ns since boot). If a shard does not run, its node claims no leadership for it.</summary>
+    /// <summary>When a slice last began or ended (ns since boot). If a shard does not run, its node claims no leadership for it.</summary>
     public long LastSliceNs => Volatile.Read(ref _lastSliceNs);
 
     /// <summary>When the oldest fast write without a majority was acknowledged (ns since boot). 0 = there is none.</summary>
@@ -176,13 +177,17 @@ public sealed class Shard : IWorkItem
         Volatile.Write(ref _lastSliceNs, NowNs);
         _appliesLeft = MaxAppliesPerSlice;
         Admission.BeginSlice();
-        for (var taken = 0; taken < MaxEventsPerSlice && _queue.TryDequeue(out var item); taken++)
+
+        // The slice takes all that the loop has read. Events that stayed behind would form a queue without admission, in
+        // which Raft's messages wait behind a flood of writes.
+        for (var left = Math.Max(EventsPerSlice, _queue.Count); left > 0 && _queue.TryDequeue(out var item); left--)
         {
             if (_stopping) Refuse(item);
             else Handle(item);
         }
 
         if (!_stopping) EndSlice();
+        Volatile.Write(ref _lastSliceNs, Context.Clock.BootTimeNs);
 
         // This needs a full memory barrier. If this thread checked the queue before others see the cleared flag, an event that is queued in between would
         // wait for the next one.

@@ -20,7 +20,7 @@ internal enum DiskState
 /// <summary>A node's judgement of its load and its disk. The load detector makes a new one at each heartbeat.</summary>
 internal sealed record LoadState
 {
-    /// <summary>The wait for a saturated disk may take this many election timeouts.</summary>
+    /// <summary>On a saturated node, a disk or a shard may take this many times its usual timeout.</summary>
     private const int SaturatedTimeouts = 3;
 
     public DiskState Disk { get; init; }
@@ -48,4 +48,11 @@ internal sealed record LoadState
     /// <param name="timeoutNs">The election timeout.</param>
     public bool DiskHangs(long waitNs, long timeoutNs, long othersSyncNs) =>
         waitNs > (IsSaturated ? SaturatedTimeouts * timeoutNs : timeoutNs) + (2 * othersSyncNs);
+
+    /// <summary>
+    /// Whether a shard has not run for so long that its leaders must give up their partitions. Under overload, that
+    /// would only move all writes to the other nodes, which are as busy.
+    /// </summary>
+    public bool ShardHangs(long idleNs, long timeoutNs) =>
+        idleNs >= (IsSaturated ? SaturatedTimeouts * timeoutNs : timeoutNs);
 }
