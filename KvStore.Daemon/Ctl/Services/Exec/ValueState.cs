@@ -1,0 +1,74 @@
+namespace KvStore.Daemon.Ctl.Services.Exec;
+
+/// <summary>How far one run of the command has come.</summary>
+internal enum RunPhase
+{
+    /// <summary>It has its values, and no process yet.</summary>
+    Starting,
+
+    Trial,
+
+    /// <summary>It has passed its trial.</summary>
+    Passed,
+
+    /// <summary>It has ended before it passed, or is told to end.</summary>
+    Stopping,
+
+    StoppingAfterTrial,
+}
+
+/// <summary>What the command's failures have made of the cluster's latest values.</summary>
+internal enum ValueVerdict
+{
+    Wanted,
+
+    /// <summary>The command has failed with them, and waits for its next attempt.</summary>
+    Paused,
+
+    /// <summary>The saved values replace them.</summary>
+    Rejected,
+
+    /// <summary>They are rejected, but a client has written them again, so they will get another attempt.</summary>
+    Rewritten,
+}
+
+internal enum ValueEvent
+{
+    Start,
+    Running,
+    TrialOver,
+    Stop,
+    NewVariables,
+    Failure,
+    LastFailure,
+    Rewrite,
+    PauseOver,
+}
+
+/// <summary>The state of a <see cref="ValueChoice"/>, with all its transitions.</summary>
+internal readonly record struct ValueState(RunPhase Run, ValueVerdict Latest)
+{
+    public bool HasPassed => Run is RunPhase.Passed or RunPhase.StoppingAfterTrial;
+
+    public bool UsesCopy => Latest is ValueVerdict.Rejected or ValueVerdict.Rewritten;
+
+    /// <summary>An event without a row changes nothing.</summary>
+    public ValueState After(ValueEvent input) => (input, Run, Latest) switch
+    {
+        (ValueEvent.Start, _, _) => To(RunPhase.Starting),
+        (ValueEvent.Running, RunPhase.Starting, _) => To(RunPhase.Trial),
+        (ValueEvent.TrialOver, RunPhase.Trial, _) => To(RunPhase.Passed),
+        (ValueEvent.Stop, _, _) => To(HasPassed ? RunPhase.StoppingAfterTrial : RunPhase.Stopping),
+
+        (ValueEvent.NewVariables, _, _) => To(ValueVerdict.Wanted),
+        (ValueEvent.Failure, _, _) => To(ValueVerdict.Paused),
+        (ValueEvent.LastFailure, _, _) => To(ValueVerdict.Rejected),
+        (ValueEvent.Rewrite, _, ValueVerdict.Rejected) => To(ValueVerdict.Rewritten),
+        (ValueEvent.PauseOver, _, ValueVerdict.Paused or ValueVerdict.Rewritten) => To(ValueVerdict.Wanted),
+        _ => this,
+    };
+
+    private ValueState To(RunPhase run) => this with { Run = run };
+
+    private ValueState To(ValueVerdict latest) => this with { Latest = latest };
+}
