@@ -13,7 +13,7 @@ import { emitWarning, env, platform } from "node:process";
 import * as tls from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
-export const version = "0.6.0";
+export const version = "0.7.0";
 
 /** After these statuses, another node or a later attempt may succeed. 0 stands for no response. */
 const TRANSIENT = [0, 429, 502, 503, 504];

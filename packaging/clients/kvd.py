@@ -32,7 +32,7 @@ from collections.abc import (AsyncGenerator, AsyncIterator, Callable, Coroutine,
                              Sequence)
 from typing import Any, ClassVar, Literal, NamedTuple, TypedDict, TypeVar, Union, overload
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 __all__ = ["Add", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Check", "Client", "Delete",
            "KvdError", "Lease", "Lock", "Operation", "Put", "Record", "Records", "Registration"]
 
