@@ -31,6 +31,10 @@ public sealed class ClientApiTests
     [TestCase("6ff31de7", "api-hosting.txt", 9)]
     [TestCase("6ff31de7", "api-core.txt", 3_800)]
     [TestCase("6ff31de7", "api-daemon.txt", 300)]
+    [TestCase("5c2bf47b", "api.txt", 2_850)]
+    [TestCase("5c2bf47b", "api-hosting.txt", 9)]
+    [TestCase("5c2bf47b", "api-core.txt", 3_800)]
+    [TestCase("5c2bf47b", "api-daemon.txt", 300)]
     public void Every_member_of_a_release_is_still_there(string release, string file, int atLeast)
     {
         var listed = File.ReadLines(Release.FileOf(release, file)).Where(line => line is [not '#', ..]).ToList();

@@ -15,7 +15,7 @@ internal sealed class Release : IDisposable
     public const string First = "f1293fbd";
 
     /// <summary>The only release that CI compiles.</summary>
-    public const string Newest = "6ff31de7";
+    public const string Newest = "5c2bf47b";
 
     private static readonly string Folder = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases");
 
@@ -44,6 +44,9 @@ internal sealed class Release : IDisposable
 
     /// <summary>The releases that have read prefixes, undo ids, stale replicas and fallback files.</summary>
     public static IEnumerable<string> WithUndo => WithSites.Where(commit => commit != "131f7b03");
+
+    /// <summary>The releases that have reports of services, FILE.state, deploy.sh, deltas and lock queues.</summary>
+    public static IEnumerable<string> WithServices => WithUndo.Where(commit => commit != "6ff31de7");
 
     /// <summary>The compatible releases, for a test that needs their executables.</summary>
     public static IEnumerable<TestCaseData> Builds => Compatible.Select(commit =>

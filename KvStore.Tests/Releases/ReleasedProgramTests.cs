@@ -42,6 +42,12 @@ internal sealed class ReleasedProgramTests
         [Values("py", "mjs")] string extension, [Values("leases", "stopping")] string scenario) =>
         ShouldPass(commit, extension, scenario);
 
+    [Test]
+    public void A_program_with_deltas_or_a_lock_queue_passes(
+        [ValueSource(typeof(Release), nameof(Release.WithServices))] string commit,
+        [Values("py", "mjs")] string extension, [Values("deltas", "queue")] string scenario) =>
+        ShouldPass(commit, extension, scenario, "waiting");
+
     [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
     public void The_asyncio_program_passes(string commit) => ShouldPass(commit, "py", "concurrency");
 
@@ -56,10 +62,10 @@ internal sealed class ReleasedProgramTests
         node typed.mjs {commit}/typed/ {Urls}
         """).ShouldBe("passed");
 
-    private void ShouldPass(string commit, string extension, string scenario)
+    private void ShouldPass(string commit, string extension, string scenario, string program = "scenarios")
     {
         var interpreter = extension == "py" ? "PYTHONPATH=packaging/clients python3 -B" : "node";
-        var file = Release.FileOf(commit, $"scenarios.{extension}");
+        var file = Release.FileOf(commit, $"{program}.{extension}");
         UnattendedTerminal.Run($"{interpreter} '{file}' {scenario} {commit}/{scenario}/{extension}/ {Urls}");
     }
 }

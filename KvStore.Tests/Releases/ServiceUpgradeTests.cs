@@ -7,6 +7,7 @@ namespace KvStore.Tests.Releases;
 /// <summary>Services and their fallback files beside release 0.5.0, which has no reports and no FILE.state.</summary>
 [Slow]
 [Parallelizable]
+[OldRelease]
 internal sealed class ServiceUpgradeTests
 {
     private const string Commit = "6ff31de7";

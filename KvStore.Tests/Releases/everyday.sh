@@ -90,3 +90,20 @@ kvctl copy config/ staging/ --yes
 has staging/a 2
 token update ci --prefix staging/
 token revoke ci --yes
+
+section 6
+printf 4 > config/b
+kvctl sync config config/
+kvctl copy config/ preview/ --only b
+lacks preview/a
+kvctl put preview/b 5
+kvctl copy config/ preview/ --if-absent
+has preview/a 3
+has preview/b 5
+token create deploy --prefix staging/ > deploy.token
+token update deploy --add-prefix preview/ --add-read-prefix config/
+token revoke deploy
+kvctl snapshot restore saved.snapshot --only-token ci --plan
+kvctl exec --env preview/ --restart-on-change --trial 100ms -- true
+exits 10 kvctl services unused/ --min 3 --ignore-lost --json > services.json
+grep -q '"confirmed":false' services.json

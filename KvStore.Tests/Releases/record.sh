@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records what a release stores and offers, for the tests in this folder (docs/reference/compatibility.md).
-# usage: record.sh COMMIT KVD    KVD is the build of COMMIT.
-# It needs curl, git, iproute2, jq, rclone and user namespaces.
+# usage: record.sh COMMIT KVD    KVD is the build of COMMIT, with its kvctl beside it.
+# It needs curl, git, iproute2, jq, python3, rclone and user namespaces.
 set -euo pipefail
 
 # In namespaces of their own, the nodes find their ports free, and store no name or boot id of this host.
@@ -10,12 +10,25 @@ shift
 
 target=$(realpath "$(dirname "$0")")/$1
 kvd=$(realpath "$2")
+kvctl=$(dirname "$kvd")/kvctl
 port=17400
 work=$(mktemp -d)
 mkdir -p "$target"
 for file in KvStore.Tests/Processes/Clients/{scenarios.{py,mjs},examples.py}; do
   git -C "$target" show "$1:$file" > "$target/${file##*/}"
 done
+
+# copy_from_guide PAGE NAME: the fenced block that has the comment "# NAME".
+copy_from_guide() {
+  git -C "$target" show "${target##*/}:docs/how-to/$1" | awk -v comment="# $2" '
+    /^```/ { if (found) printf "%s", block; block = found = ""; next }
+    { block = block $0 "\n"; if ($0 == comment) found = 1 }' > "$target/$2"
+  test -s "$target/$2"
+}
+copy_from_guide keep-configuration-in-git.md deploy.sh
+copy_from_guide configure-a-service.md shop.service
+chmod +x "$target/deploy.sh"
+
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
@@ -244,6 +257,93 @@ record_sites() {
   pack sites.tar.gz n{1..6} records.jsonl ring.json
 }
 
+# service NAME ARGUMENT...: runs kvctl as the unit NAME.service. Without TLS, capture.py can read its frames.
+service() {
+  echo "0::/$1.service" > "$1.cgroup"
+  (
+    mount --bind "$1.cgroup" "/proc/$BASHPID/cgroup"
+    exec "$kvctl" --endpoints "$(address 1)" "${@:2}"
+  ) > "$1.log" 2>&1 &
+  pids+=($!)
+}
+
+# shop NAME OPTION...: a service that crashes with PORT=bad, and otherwise ends with its kvctl.
+shop() { service "$1" exec --restart-on-change "${@:2}" -- ./shop; }
+
+# is_in_state NAME STATE
+is_in_state() {
+  { ctl services --json || true; } |
+    jq -e --arg unit "$1.service" --arg state "$2" 'any(.services[]; .service == $unit and .state == $state)'
+}
+
+# A service proves PORT=proven. Then plain exec saves PORT=untried beside it.
+write_fallback_files() {
+  local command=("$kvctl" --endpoints "$(address 1)" --token-file shop.txt exec --env '{shop}/saved/')
+  command+=(--fallback shop.fallback)
+  put '{shop}/saved/PORT' proven
+  ctl token create shop --role read --prefix '{shop}/saved/' > shop.txt
+  "${command[@]}" --restart-on-change --trial 100ms -- sleep 2
+  put '{shop}/saved/PORT' untried
+  "${command[@]}" -- true
+  test -s shop.fallback.state
+  test -s shop.fallback.untried
+}
+
+# Each service reaches the state of its name. "outdated" reports "current", but for records that have changed since.
+run_services() {
+  local name
+  for name in env more rejected behind outdated; do put "{shop}/$name/PORT" 1; done
+  put '{shop}/env/HOST' db
+  shop trial --env '{shop}/env/' --trial 1h
+  shop current --env '{shop}/env/' --env '{shop}/more/' --trial 100ms
+  shop unsaved --env '{shop}/env/' --trial 100ms --fallback missing/fallback
+  shop rejected --env '{shop}/rejected/' --trial 1s --fallback rejected.fallback
+  shop behind --env '{shop}/behind/' --trial 100ms
+  service key watch --key '{shop}/env/PORT' -- true
+  for name in current unsaved rejected behind key; do await is_in_state "$name" current; done
+  put '{shop}/rejected/PORT' bad
+  ctl delete --strong '{shop}/behind/PORT' > /dev/null
+  for name in trial rejected behind; do await is_in_state "$name" "$name"; done
+
+  # After this time, the nodes' answers are complete. The rest must take less, or a service would be silent.
+  sleep 15
+  shop outdated --env '{shop}/outdated/' --trial 100ms
+  await is_in_state outdated current
+  kill -STOP "${pids[-1]}"
+  put '{shop}/outdated/PORT' 2
+  service stopped exec --restart-on-change --env '{shop}/env/' -- sleep 0.5
+  wait $! && unset 'pids[-1]'
+  service exited exec --restart-on-change --env '{shop}/env/' -- timeout 0.5 sleep 1
+  wait $! || unset 'pids[-1]'
+  for name in stopped exited; do await is_in_state "$name" "$name"; done
+}
+
+# A third cluster has services. Their digests name revisions, so their reports are stored with its data.
+record_services() {
+  local node index port=17600
+  rm -r n{1..6}
+  for node in 1 2 3; do start "$node"; done
+  form 3
+  # shellcheck disable=SC2016
+  printf '%s\n' '#!/bin/sh' '[ "$PORT" != bad ] || exit 3' 'exec tail --pid="$PPID" -f /dev/null' > shop
+  chmod +x shop
+  python3 "$target/../capture.py" > frames.txt &
+  pids[4]=$!
+  await test -s frames.txt
+  run_services
+  for index in "${!pids[@]}"; do if ((index > 4)); then stop "$index" KILL; fi; done
+
+  # The last reports reach all nodes.
+  sleep 1
+  "$kvctl" --endpoints "$(address 1)" services '{shop}/' --json > services.json || [[ $? == 10 ]]
+  await grep -q ^reply frames.txt
+  stop 4 TERM
+  write_fallback_files
+  for node in 1 2 3; do stop "$node" KILL; done
+  cp frames.txt services.json "$target"
+  pack services.tar.gz n{1..3} shop.{txt,fallback,fallback.state,fallback.untried}
+}
+
 for node in 1 2 3; do start "$node"; done
 form 3
 
@@ -303,4 +403,5 @@ LC_ALL=C sort -u surface.txt > "$target/surface.txt"
 pack data.tar.gz n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt {key,manual}-history.json backups points remote \
   reader.txt undo-{tables,log}.txt service.{txt,fallback}
 record_sites
+record_services
 ls -l "$target"
