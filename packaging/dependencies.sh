@@ -146,6 +146,7 @@ need_slow_test_tools() {
   need_or_skip need dnsmasq --no-install-recommends dnsmasq-base
   need_or_skip need go --no-install-recommends golang-go
   need_or_skip need adduser adduser
+  need_or_skip need gunicorn --no-install-recommends gunicorn
   need_or_skip need npm --no-install-recommends npm
   need_or_skip need lintian --no-install-recommends lintian
   need_or_skip need_client_linters

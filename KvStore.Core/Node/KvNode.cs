@@ -15,6 +15,7 @@ using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
+using KvStore.Core.Node.ServiceReports.Requests;
 using KvStore.Core.Node.Snapshots;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Node.Watches.Replicas;
@@ -445,6 +446,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             .Register(_services);
         _controller.Register(_services);
         Coordinator.ServiceReports.Register(_services);
+        new ReportCatchUp(Coordinator).Register(_services);
         _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 
         _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);

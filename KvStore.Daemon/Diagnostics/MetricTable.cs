@@ -154,6 +154,8 @@ internal static class MetricTable
                 .Select(state => new Series(s.Services.In(state).Count(), $"{state}".ToLowerInvariant()))),
         Gauge("kvd_services_unsaved", "Services that reported within 15 s that they cannot write their fallback files.",
             s => s.Services.Unsaved.Count()),
+        Gauge("kvd_services_stalled", "Services of 'kvctl watch' whose command has held back a change for a minute.",
+            s => s.Services.Stalled.Count()),
         Gauge("kvd_leases", "Leases, including those of locks, in the partitions that this node leads.", s => s.Counters.Leases),
         Gauge("kvd_system_bytes", "Bytes of the histories, the conflict journal and long-lived idempotency ids in the partitions that this node leads.",
             ["kind"], s =>

@@ -12,6 +12,10 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
     public IEnumerable<ServiceProcess> Unsaved =>
         Where(received => received.Report is { IsUnsaved: true, HasEnded: false } && received.IsRecent(0));
 
+    /// <summary>The running services whose command has held back a change for a minute.</summary>
+    public IEnumerable<ServiceProcess> Stalled =>
+        Where(received => received.Report.Has(ServiceMarks.IsStalled) && received.IsRecent(0));
+
     public IEnumerable<ServiceProcess> In(ServiceState state) => Where(received => StateOf(received) == state);
 
     private static ServiceState StateOf(ReceivedReport received) =>

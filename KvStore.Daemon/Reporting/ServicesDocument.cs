@@ -13,6 +13,12 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     private const int SilentAfterSeconds = ServiceReport.SilentAfterMs / 1_000;
 
+    private const int MaxNames = 5;
+
+    private const string Reporters =
+        "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report. Plain 'kvctl exec', "
+        + "the Python and Node clients, other programs and releases before 0.6 do not";
+
     private static readonly Fields<ServiceRow> s_service = new Fields<ServiceRow>()
         .Add("service", Shape.Text, row => row.Report.Process.Title, "the systemd unit, or else the program")
         .Add("host", Shape.Text, row => row.Report.Process.Host, "the name of its host")
@@ -23,6 +29,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             row => row.Report.Sources.Select(part => part.Source), "what it watches, as far as the caller may read it")
         .Add("state", Shape.Word<ServiceState>(), row => row.State, "its state")
         .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
+        .Add("failed", Shape.Flag, row => row.Problem == RolloutProblem.Failed, "whether it causes the blocker `failed`")
+        .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
         .Add("detail", Shape.OptionalText, DetailOf, "human-readable reason for the state; it never has a value")
         .Add("uptime_ms", Shape.Integer, row => row.Report.UptimeMs, "how long it had run at its last report")
@@ -67,8 +75,14 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     {
         var table = new TextTable("SERVICE", "HOST", "STATE", "DETAIL");
 
+        var shared = Verdict.Services.Select(row => row.Report.Process).GroupBy(process => (process.Unit, process.Host))
+            .Where(unit => unit.Key.Unit is not "" && unit.DistinctBy(process => process.Program).Count() > 1)
+            .Select(unit => unit.Key).ToHashSet();
+        string TitleOf(ServiceProcess process) =>
+            shared.Contains((process.Unit, process.Host)) ? $"{process.Unit} ({process.Program})" : process.Title;
+
         // A crash loop leaves many equal rows.
-        var lines = Rows.CountBy(row => (row.Report.Process.Title, row.Report.Process.Host, row.State, DetailOf(row)));
+        var lines = Rows.CountBy(row => (TitleOf(row.Report.Process), row.Report.Process.Host, row.State, DetailOf(row)));
         foreach (var ((title, host, state, detail), count) in lines)
         {
             var note = count > 1 ? $"{detail} ({count} processes)".TrimStart() : detail;
@@ -85,14 +99,19 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     {
         var detail = row switch
         {
-            { State: ServiceState.Silent } => $"no report for {SpokenDuration.Of(TimeSpan.FromSeconds(row.AgeMs / 1_000))}",
+            { State: ServiceState.Silent, Problem: RolloutProblem.Failed } => $"{Silence()}; before: {row.Report.Reason}",
+            { State: ServiceState.Silent } => Silence(),
             _ when row.State != row.Report.State => "it has not applied the last change",
             { State: ServiceState.Stopped, Problem: not null } => $"it counts for {SilentAfterSeconds} s, because it may be restarting",
+            { State: ServiceState.Current, IsConfirmed: false } when row.Report.Has(ServiceMarks.IsStandby) =>
+                "standby: no holder of its lock is confirmed yet",
             { State: ServiceState.Current, IsConfirmed: false } => "not confirmed yet",
             _ => row.Report.Reason,
         };
         const string unsaved = "cannot write its fallback file";
         return !row.Report.IsUnsaved ? detail : detail is "" ? unsaved : $"{detail}; {unsaved}";
+
+        string Silence() => $"no report for {SpokenDuration.Of(TimeSpan.FromSeconds(row.AgeMs / 1_000))}";
     }
 
     private static string Services(int count, string singular, string plural) =>
@@ -107,8 +126,10 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             ? $"Confirmed: {Services(running.Count, "runs", "run")} the current values.\n"
             : $"Confirmed: {Services(running.Count, "has", "have")} reported the current values within the last "
                 + $"{SpokenDuration.Of(age)}. --wait asks for new reports.\n";
+        if (NodesWith(ReportCoverage.Missing).ToList() is [_, ..] missing)
+            text += $"Warning: {Spoken.And(missing)} did not answer, and may know of a service that the others do not.\n";
         var absent = Verdict.Services.Select(NameOf).Except(running.Select(NameOf)).Count();
-        return absent == 0
+        return absent == 0 || Verdict.Goal.MinServices is not null
             ? text
             : $"{text}Warning: {Services(absent, "has", "have")} stopped or stopped reporting, and may have restarted "
                 + "with old values. Give --min the number of services that must run.\n";
@@ -135,14 +156,29 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed. "
             + "If a change is the cause, correct it, or revert it with 'kvctl undo'",
         RolloutProblem.Pending => $"{Services(CountOf(problem), "has", "have")} not confirmed the current values yet. "
-            + "The table says why. A --wait must cover the restart and the trial",
+            + (Verdict.Problems.Contains(RolloutProblem.Failed)
+                ? "The table says why"
+                : "The table says why. A --wait must cover the restart and the trial"),
         RolloutProblem.Lost => $"{Services(CountOf(problem), "has", "have")} exited or stopped reporting, "
             + "and not restarted. Check the hosts, or add --ignore-lost if that is intended",
         RolloutProblem.NoServices =>
-            $"no running service reports{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(ShownPrefix)}'")}. "
-            + "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report, from release 0.6 on",
-        _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, and --min asks for {Verdict.Goal.MinServices}",
+            $"no running service{Called()} reports"
+            + $"{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(ShownPrefix)}'")}. {Others()}{Reporters}",
+        _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, and --min asks for {Verdict.Goal.MinServices}. "
+            + $"{Others()}{Reporters}",
     };
+
+    private string Called() => Verdict.AbsentNames is []
+        ? ""
+        : $" called {string.Join(" or ", Verdict.AbsentNames.Select(name => $"'{Escaped(SecretMask.Hide(name))}'"))}";
+
+    private string Others()
+    {
+        var titles = Verdict.OtherServices.Select(process => process.Title).Distinct().Order(StringComparer.Ordinal)
+            .Select(title => EscapedText.Shortened(Escaped(title))).ToList();
+        if (titles.Count > MaxNames) titles = [.. titles[..MaxNames], $"{HumanText.Count(titles.Count - MaxNames)} more"];
+        return titles is [] ? "" : $"--service leaves out {Spoken.And(titles)}. ";
+    }
 
     private string? Absence() => Verdict.Nodes.Count == 0 ? Failure : $"missing: {Spoken.And(NodesWith(ReportCoverage.Missing))}";
 

@@ -34,6 +34,12 @@ internal sealed class FallbackFile(
     /// <summary>Whether the caller saves values before a program has worked with them, as plain `exec` does.</summary>
     public bool SavesUntried { get; init; }
 
+    /// <summary>The words of the command that proves the values. Null if no command does.</summary>
+    public IReadOnlyList<byte[]>? Command { get; init; }
+
+    /// <summary>Whether <see cref="Command"/> has proven the copy that was loaded.</summary>
+    public bool IsProvenByCommand { get; private set; }
+
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     /// <summary>Repeats a refused read with a cluster id.</summary>
@@ -196,6 +202,7 @@ internal sealed class FallbackFile(
 
         (Copy, _older) = isUntried ? (stored.Untried, main) : (main, null);
         _isProven = stored.IsProven;
+        IsProvenByCommand = _isProven && Command is not null && stored.HasCommand(ProvenCommand.Encode(Command));
         if (Copy is not null) return;
         Reject(stored.Main is { } other && other.Origin != _origin
             ? "it is for other prefixes, another cluster or an earlier cluster key"
@@ -238,6 +245,7 @@ internal sealed class FallbackFile(
             stored.ReplaceMain(Encoded(copy), isProven: !SavesUntried, accepted);
             if (Fits(stored.Untried) && !IsNewer(stored.Untried, copy)) stored.DeleteUntried();
             if (!SavesUntried && IsNewer(stored.Main, copy)) stored.ReplaceUntried(Encoded(stored.Main!));
+            if (!SavesUntried && Command is not null) stored.ReplaceCommand(ProvenCommand.Encode(Command));
             return;
         }
 

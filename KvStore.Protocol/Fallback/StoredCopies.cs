@@ -1,8 +1,8 @@
 namespace KvStore.Protocol.Fallback;
 
 /// <summary>
-/// FILE, FILE.state and FILE.untried, locked against other processes for one read or one change. The two companions
-/// count only if FILE.state marks the content of FILE. So deleting FILE voids them, and so does a save by 0.5.0.
+/// FILE, FILE.state, FILE.untried and FILE.command, locked against other processes for one read or one change. The
+/// companions count only if FILE.state marks the content of FILE. So deleting FILE voids them, as does a save by 0.5.0.
 /// </summary>
 /// <remarks>
 /// A mistyped path must cost no other file: replacing one is an <see cref="InvalidDataException"/>.
@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Fallback;
 internal sealed class StoredCopies : IDisposable
 {
     private readonly PrivateFile _state;
+    private readonly PrivateFile _command;
     private readonly IDisposable? _lock;
     private readonly byte[]? _bytes;
     private readonly CopyMark _mark;
@@ -18,6 +19,7 @@ internal sealed class StoredCopies : IDisposable
     public StoredCopies(string path)
     {
         (MainFile, UntriedFile, _state) = (new(path), new($"{path}.untried"), new($"{path}.state"));
+        _command = new($"{path}.command");
         _lock = MainFile.LockFolder();
         try
         {
@@ -70,15 +72,21 @@ internal sealed class StoredCopies : IDisposable
 
     public void ReplaceUntried(byte[] bytes) => Replace(UntriedFile, FallbackCopy.Magic, bytes);
 
-    public void DeleteUntried()
+    public void DeleteUntried() => Delete(UntriedFile, FallbackCopy.Magic);
+
+    /// <param name="command">See <see cref="ProvenCommand"/>.</param>
+    public bool HasCommand(byte[] command) => command.AsSpan().SequenceEqual(CompanionBytes(_command));
+
+    public void ReplaceCommand(byte[] command)
     {
-        if (IsOwn(CompanionBytes(UntriedFile), FallbackCopy.Magic)) UntriedFile.Delete();
+        if (!HasCommand(command)) Replace(_command, ProvenCommand.Magic, command);
     }
 
     /// <summary>FILE.state goes last, so that the next refusal completes a deletion that a crash cut short.</summary>
     public void DeleteAll()
     {
         DeleteUntried();
+        Delete(_command, ProvenCommand.Magic);
         MainFile.Delete();
         _state.Delete();
     }
@@ -103,6 +111,11 @@ internal sealed class StoredCopies : IDisposable
             // A job that runs as root has written it. That must not cost the service its FILE.
             return null;
         }
+    }
+
+    private static void Delete(PrivateFile companion, ReadOnlySpan<byte> magic)
+    {
+        if (IsOwn(CompanionBytes(companion), magic)) companion.Delete();
     }
 
     private static void Replace(PrivateFile companion, ReadOnlySpan<byte> magic, byte[] bytes)

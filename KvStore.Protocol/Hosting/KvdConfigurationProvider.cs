@@ -53,7 +53,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         {
             _fallback?.Load();
             _reporter = new SettingsReporter(_client, source.Prefix, _fallback);
-            _reporter.Start();
+            _reporter.Start(source.OnProblem);
             _ = Task.Run(FollowAsync);
         }
 

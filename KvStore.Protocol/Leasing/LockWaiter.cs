@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -79,7 +80,7 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
     private async Task<KvLock?> TryAcquireAsync(CancellationToken cancellation)
     {
         var (lease, schedule) = (RandomId.Next(), new LeaseSchedule((long)options.Ttl.TotalMilliseconds, BootClock.NowMs));
-        var value = options.Value ?? Encoding.UTF8.GetBytes($"{Environment.MachineName} pid {Environment.ProcessId}");
+        var value = options.Value ?? Encoding.UTF8.GetBytes($"{Dns.GetHostName()} pid {Environment.ProcessId}");
         WriteOperation[] operations =
             [WriteOperation.Grant(key, lease, options.Ttl), new(WriteKind.Put, key, value, Condition: WriteCondition.IfAbsent) { Lease = lease }];
         try

@@ -20,31 +20,23 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
     /// <summary>When the process started, by the holder's clock. It is too late by the report's transit time.</summary>
     public long StartedMs => ArrivedMs - Report.UptimeMs;
 
-    public static ReceivedReport Of(string token, ServiceReport report, long nowMs)
+    /// <summary>The name that release 0.6 would have had for the service, as far as the report shows its prefixes.</summary>
+    public ulong LegacyName => NameOf(Report.Sources, Report.Process with
     {
-        using var name = new FrameBuffer();
-        var writer = new WireWriter(name);
-        (report.Process with { Id = 0, Boot = 0, StartedMs = 0 }).Write(ref writer);
-        foreach (var (source, _) in report.Sources) writer.Bytes16(source.Prefix);
-        writer.Complete();
-        return new(token, XxHash3.HashToUInt64(name.Written), nowMs, report);
-    }
+        Host = Report.Process.Host.Split('.')[0],
+        Program = Report.Has(ServiceMarks.IsNested) ? "kvctl" : Report.Process.Program,
+    });
+
+    /// <summary>When the host booted, by the holder's clock.</summary>
+    private long BootedMs => ArrivedMs - Report.TimeMs;
+
+    public static ReceivedReport Of(string token, ServiceReport report, long nowMs) =>
+        new(token, NameOf(report.Sources, report.Process), nowMs, report);
 
     public bool IsRecent(long nowMs) => nowMs - ArrivedMs <= ServiceReport.SilentAfterMs;
 
     /// <summary>Converts between the holder's clock and that of a message.</summary>
     public ReceivedReport Shifted(long byMs) => this with { ArrivedMs = ArrivedMs + byMs };
-
-    /// <summary>Returns the reports that no longer matter: they are not recent, and a later process has their name.</summary>
-    /// <param name="isRevoked">Whether a report's token is revoked. Only then may its successor have another token.</param>
-    public static List<ReceivedReport> ReplacedAmong(
-        IReadOnlyCollection<ReceivedReport> reports, long nowMs, Func<ReceivedReport, bool> isRevoked)
-    {
-        if (reports.All(report => report.IsRecent(nowMs))) return [];
-        var withinToken = reports.GroupBy(report => (report.Token, report.Name)).SelectMany(Predecessors);
-        var acrossTokens = reports.GroupBy(report => report.Name).SelectMany(Predecessors).Where(isRevoked);
-        return [.. withinToken.Concat(acrossTokens).Where(old => !old.IsRecent(nowMs))];
-    }
 
     /// <summary>Whether this report was certainly made before the other process started.</summary>
     public bool IsBeforeStartOf(ReceivedReport other) => SharesClockWith(other)
@@ -67,15 +59,18 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
     public static ReceivedReport Read(ref WireReader reader) =>
         new(reader.ReadString(), reader.ReadUInt64(), -reader.ReadUInt32(), ServiceReport.Read(ref reader));
 
-    private static IEnumerable<ReceivedReport> Predecessors(IEnumerable<ReceivedReport> namesakes)
+    private static ulong NameOf(IEnumerable<(ServiceSource Source, RecordDigest)> sources, ServiceProcess process)
     {
-        var newest = namesakes.MaxBy(report => report.StartedMs)!;
-        return namesakes.GroupBy(report => report.Report.Process.Boot).SelectMany(ofBoot =>
-        {
-            var newestOfBoot = ofBoot.MaxBy(report => report.Report.Process.StartedMs)!;
-            return ofBoot.Where(old => old.IsBeforeStartOf(newestOfBoot) || old.IsBeforeStartOf(newest));
-        });
+        using var name = new FrameBuffer();
+        var writer = new WireWriter(name);
+        (process with { Id = 0, Boot = 0, StartedMs = 0 }).Write(ref writer);
+        foreach (var (source, _) in sources) writer.Bytes16(source.Prefix);
+        writer.Complete();
+        return XxHash3.HashToUInt64(name.Written);
     }
 
-    private bool SharesClockWith(ReceivedReport other) => Report.Process.Boot == other.Report.Process.Boot;
+    /// <summary>A process that cannot read its boot id, as with ProcSubset=pid, reports a random one.</summary>
+    private bool SharesClockWith(ReceivedReport other) => Report.Process.Boot == other.Report.Process.Boot
+        || (Report.Process.Host == other.Report.Process.Host
+            && Math.Abs(BootedMs - other.BootedMs) <= ServiceReport.TransitMs);
 }

@@ -2,12 +2,6 @@ using KvStore.Protocol.Client;
 
 namespace KvStore.Protocol.Services;
 
-/// <summary>What the caller wants to have confirmed.</summary>
-/// <param name="Prefix">Only the sources that overlap it are judged.</param>
-/// <param name="MinServices">So many confirmed processes must run together.</param>
-/// <param name="IgnoresLost">Whether a process may vanish without a successor.</param>
-internal sealed record RolloutGoal(byte[] Prefix, int MinServices = 1, bool IgnoresLost = false);
-
 /// <summary>
 /// Decides whether all services of a prefix run its records (docs/decisions/055-service-reports.md). It takes the
 /// nodes' answers and the records' digests, and has no clock and no I/O. Times are those of one monotonic clock.
@@ -15,6 +9,9 @@ internal sealed record RolloutGoal(byte[] Prefix, int MinServices = 1, bool Igno
 /// <param name="waitBeganMs">Only later reports confirm. Null if the last reports do.</param>
 internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
 {
+    /// <summary>The time that a service manager gets to restart a failed service, before the failure ends a wait.</summary>
+    private const int RestartMs = 6_000;
+
     /// <summary>The last report of each process. It stays when its nodes restart or stop answering.</summary>
     private readonly Dictionary<(string, ulong), ReceivedReport> _reports = [];
 
@@ -25,18 +22,18 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     private ServicesReply _reply = new([], []);
     private long _nowMs;
 
-    /// <summary>The judged sources of running services for which the caller has not supplied the records yet.</summary>
+    /// <summary>The judged sources of running and failed services whose records the caller has not supplied yet.</summary>
     public IReadOnlyList<ServiceSource> UnreadSources =>
     [
-        .. _reports.Values.Where(IsRunning).SelectMany(JudgedOf).Select(part => part.Source).Distinct()
-            .Where(source => !_digests.ContainsKey(source)),
+        .. _reports.Values.Where(received => IsRunning(received) || received.Report.Has(ServiceMarks.HasFailed))
+            .SelectMany(JudgedOf).Select(part => part.Source).Distinct().Where(source => !_digests.ContainsKey(source)),
     ];
 
     /// <param name="askedMs">When the request was sent. So a slow reply makes no report seem newer than it is.</param>
     public void OnReply(ServicesReply reply, long askedMs)
     {
         (_reply, _nowMs) = (reply, askedMs);
-        foreach (var received in reply.Reports)
+        foreach (var received in reply.Reports.Where(received => goal.Covers(received.Report.Process)))
         {
             if (_reports.GetValueOrDefault(received.Key)?.Report.Sequence > received.Report.Sequence) continue;
             _reports[received.Key] = received.Shifted(askedMs);
@@ -45,7 +42,7 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         // Only the nodes know which tokens are revoked. They show it by no longer listing a replaced process.
         var listed = reply.Reports.Select(received => received.Key).ToHashSet();
         bool IsUnlisted(ReceivedReport received) => listed.Count > 0 && !listed.Contains(received.Key);
-        foreach (var replaced in ReceivedReport.ReplacedAmong(_reports.Values, _nowMs, IsUnlisted))
+        foreach (var replaced in Successors.ReplacedAmong(_reports.Values, _nowMs, IsUnlisted))
         {
             _reports.Remove(replaced.Key);
             _confirmed.Remove(replaced.Key);
@@ -61,20 +58,46 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     /// <summary>Returns the verdict as of the last reply.</summary>
     public RolloutVerdict Judge()
     {
-        _confirmed.UnionWith(_reports.Values.Where(Confirms).Select(received => received.Key));
-        var rows = _reports.Values.Select(RowOf).ToList();
-        var together = CountTogether();
+        var confirmed = Confirm();
+        var rows = _reports.Values.Select(received => RowOf(received, confirmed.Contains(received.Key))).ToList();
+        var running = _reports.Values.Where(received => confirmed.Contains(received.Key) && IsRunning(received)).ToList();
+        var together = CountTogether(running);
+        var absent = goal.Names.Where(name => !running.Exists(one => one.Report.Process.IsCalled(name))).ToList();
         var problems = ProblemsOfAnswer().Concat(rows.Select(row => row.Problem).OfType<RolloutProblem>()).ToHashSet();
-        if (problems.Count == 0 && together < goal.MinServices)
-            problems.Add(together == 0 ? RolloutProblem.NoServices : RolloutProblem.TooFewServices);
+        if (problems.Count == 0 && (together == 0 || absent.Count > 0)) problems.Add(RolloutProblem.NoServices);
+        if (problems.Count == 0 && together < goal.MinServices) problems.Add(RolloutProblem.TooFewServices);
 
         // The cluster notices the end of an upgrade only some seconds after the last node has restarted.
         var staysOld = problems.Contains(RolloutProblem.OldNodes) && _nowMs - waitBeganMs > ServiceReport.SilentAfterMs;
-        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || _reports.Values.Any(RejectsLatest);
+        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || HasFailedForGood();
         return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal)
         {
             HasWaited = waitBeganMs is not null,
+            AbsentNames = absent,
+            OtherServices = [.. _reply.Reports.Select(one => one.Report.Process).Where(process => !goal.Covers(process))],
         };
+    }
+
+    /// <summary>A killed process seems to run until it is silent. It must not count beside its successor.</summary>
+    private static int CountTogether(List<ReceivedReport> running)
+    {
+        // Only the few processes that have started around a report can be later than it.
+        var newestFirst = running.OrderByDescending(received => received.StartedMs).ToList();
+        var together = running.Count(one => newestFirst
+            .TakeWhile(other => other.StartedMs >= one.ArrivedMs - ServiceReport.TransitMs)
+            .All(other => ReferenceEquals(one, other) || one.IsAfterStartOf(other)));
+        return Math.Max(together, Math.Min(running.Count, 1));
+    }
+
+    /// <summary>Returns the confirmed processes. A standby is one only while a confirmed process runs its program.</summary>
+    private HashSet<(string, ulong)> Confirm()
+    {
+        var isStandby = _reports.Values.Where(Confirms).ToLookup(one => one.Report.Has(ServiceMarks.IsStandby));
+        _confirmed.UnionWith(isStandby[false].Select(received => received.Key));
+        var proven = _confirmed.Select(key => _reports[key]).Where(IsRunning)
+            .Select(received => received.Report.Process.Program).ToHashSet();
+        var standbys = isStandby[true].Where(received => proven.Contains(received.Report.Process.Program));
+        return [.. _confirmed, .. standbys.Select(received => received.Key)];
     }
 
     private IEnumerable<RolloutProblem> ProblemsOfAnswer()
@@ -89,9 +112,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         if (UnreadSources.Count > 0) yield return RolloutProblem.RecordsUnread;
     }
 
-    private ServiceRow RowOf(ReceivedReport received) => new(
-        received.Token, received.Report, _nowMs - received.ArrivedMs, StateOf(received),
-        _confirmed.Contains(received.Key), ProblemOf(received));
+    private ServiceRow RowOf(ReceivedReport received, bool isConfirmed) => new(
+        received.Token, received.Report, _nowMs - received.ArrivedMs, StateOf(received), isConfirmed,
+        ProblemOf(received, isConfirmed));
 
     private ServiceState StateOf(ReceivedReport received) => received.Report switch
     {
@@ -103,27 +126,48 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     };
 
     /// <summary>A recent stop counts, too. Otherwise a service could hide between its stop and its next start.</summary>
-    private RolloutProblem? ProblemOf(ReceivedReport received) => (received.IsRecent(_nowMs), received.Report.State) switch
-    {
-        (true, ServiceState.Rejected or ServiceState.Exited) => RolloutProblem.Failed,
-        (true, _) => _confirmed.Contains(received.Key) ? null : RolloutProblem.Pending,
-        (false, ServiceState.Stopped) => null,
-        (false, _) => goal.IgnoresLost ? null : RolloutProblem.Lost,
-    };
+    private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed) =>
+        (received.IsRecent(_nowMs), received.Report.State) switch
+        {
+            (true, ServiceState.Rejected or ServiceState.Exited) => RolloutProblem.Failed,
+            (true, _) => isConfirmed ? null : RolloutProblem.Pending,
+            (false, ServiceState.Stopped) => null,
+            (false, _) when HasFailedWithLatest(received) => RolloutProblem.Failed,
+            (false, _) => goal.IgnoresLost || IsStray(received.Report) ? null : RolloutProblem.Lost,
+        };
 
-    /// <summary>A killed process seems to run until it is silent. It must not count beside its successor.</summary>
-    private int CountTogether()
+    /// <summary>A run outside any unit that has never worked, as from a shell, says nothing about other records.</summary>
+    private static bool IsStray(ServiceReport report) =>
+        report is { State: ServiceState.Exited, Process.Unit: "", IsLegacy: false }
+        && !report.Has(ServiceMarks.HasPassed);
+
+    /// <summary>
+    /// Whether a service has rejected the latest records, or has ended with them and no restart helps. One failure may
+    /// have another cause.
+    /// </summary>
+    private bool HasFailedForGood()
     {
-        var running = _reports.Values.Where(received => _confirmed.Contains(received.Key) && IsRunning(received)).ToList();
-        var together = running.Count(one => running.TrueForAll(other => ReferenceEquals(one, other) || one.IsAfterStartOf(other)));
-        return Math.Max(together, Math.Min(running.Count, 1));
+        var failures = _reports.Values.Where(HasFailedWithLatest).ToLookup(received => received.Name);
+        return _reports.Values.Where(received => failures.Contains(received.Name)).GroupBy(received => received.Name)
+            .Any(namesakes =>
+            {
+                var running = new Successors(namesakes.Where(IsRunning));
+                var endedAgain = new Successors(namesakes.Where(next =>
+                    next.Report.HasEnded && !next.Report.Has(ServiceMarks.HasPassed) && IsNew(next)));
+                return failures[namesakes.Key].Any(failure => IsRunning(failure)
+                    ? failure.Report.State == ServiceState.Rejected && IsNew(failure)
+                    : endedAgain.Follow(failure) || (IsRestartOverdue(failure) && !running.Follow(failure)));
+            });
     }
+
+    private bool IsRestartOverdue(ReceivedReport ended) =>
+        _nowMs > Math.Max(ended.ArrivedMs, waitBeganMs ?? 0) + RestartMs;
 
     private bool Confirms(ReceivedReport received) => received.Report.State == ServiceState.Current && IsNew(received)
         && JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Contains(digest) != true);
 
-    private bool RejectsLatest(ReceivedReport received) => received.Report.State == ServiceState.Rejected
-        && IsNew(received) && !AnyDigest(received, (history, digest) => history?.Latest != digest);
+    private bool HasFailedWithLatest(ReceivedReport received) => received.Report.Has(ServiceMarks.HasFailed)
+        && JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Latest != digest);
 
     private bool IsNew(ReceivedReport received) =>
         waitBeganMs is { } beganMs ? received.ArrivedMs > beganMs + ServiceReport.TransitMs : received.IsRecent(_nowMs);

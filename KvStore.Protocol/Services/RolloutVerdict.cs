@@ -19,7 +19,7 @@ internal enum RolloutProblem
     /// <summary>The records of a judged prefix could not be read.</summary>
     RecordsUnread,
 
-    /// <summary>A service has rejected its records, or has just exited.</summary>
+    /// <summary>A service has rejected its records, has ended in its trial with them, or has just exited.</summary>
     Failed,
 
     /// <summary>A service is in its trial, is behind, has not reported during the wait, or has just stopped.</summary>
@@ -48,6 +48,12 @@ internal sealed record RolloutVerdict(
 {
     /// <summary>Whether only reports from after the question have confirmed.</summary>
     public bool HasWaited { get; init; }
+
+    /// <summary>The names of the goal that no confirmed process has.</summary>
+    public IReadOnlyList<string> AbsentNames { get; init; } = [];
+
+    /// <summary>The processes that report for the prefix, and that the goal's names leave out.</summary>
+    public IReadOnlyList<ServiceProcess> OtherServices { get; init; } = [];
 
     public bool IsConfirmed => Problems.Count == 0;
 }

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Net;
 using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
@@ -11,6 +12,7 @@ namespace KvStore.Protocol.Services;
 /// <code>u64 id, string host, string unit, string program, u64 boot, u64 start</code>
 /// </summary>
 /// <param name="Id">Random.</param>
+/// <param name="Host">The whole name. Hosts of two sites may differ only after the first dot.</param>
 /// <param name="Unit">The systemd unit with its instance, or empty.</param>
 /// <param name="Boot">Identifies the host's boot. Only the times of processes with the same one are comparable.</param>
 /// <param name="StartedMs">The time since that boot. Unlike the wall clock, it never jumps.</param>
@@ -18,6 +20,14 @@ internal sealed record ServiceProcess(ulong Id, string Host, string Unit, string
 {
     /// <summary>What people call the service.</summary>
     public string Title => Unit is "" ? Program : Unit;
+
+    /// <summary>Whether a user means this service. ".service" is optional, and a template stands for its instances.</summary>
+    public bool IsCalled(string name)
+    {
+        var template = Unit.IndexOf('@') is var at and >= 0 ? $"{Unit[..at]}@.service" : Unit;
+        return name == Title || (Unit is not "" && (name == template || $"{name}.service" == Unit
+            || $"{name}.service" == template));
+    }
 
     /// <summary>Describes a run that begins now, in this process.</summary>
     public static ServiceProcess Start(string program)
@@ -27,7 +37,7 @@ internal sealed record ServiceProcess(ulong Id, string Host, string Unit, string
             ? XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(id + TextOf("/proc/self/timens_offsets")))
             : RandomId.Next();
         var unit = UnitOf(TextOf("/proc/self/cgroup") ?? "");
-        return new(RandomId.Next(), Environment.MachineName, unit, program, boot, BootClock.NowMs);
+        return new(RandomId.Next(), Dns.GetHostName(), unit, program, boot, BootClock.NowMs);
     }
 
     /// <summary>Returns the innermost unit if it is a service. A scope has another name at each login.</summary>

@@ -10,7 +10,10 @@ namespace KvStore.Protocol.Services;
 /// list of sources: bytes16 prefix, u8 1 = a single key, u128 digest
 /// </code>
 /// </summary>
-/// <param name="Sequence">Grows with each report of the process.</param>
+/// <param name="Sequence">
+/// Grows with each report of the process. If its top bit is set, its lowest 16 bits are the <see cref="Marks"/>. Nodes
+/// of release 0.6 refuse further fields and flags, but pass this number on.
+/// </param>
 /// <param name="TimeMs">When the process made the report, by the clock of <see cref="ServiceProcess.Boot"/>.</param>
 /// <param name="IsUnsaved">Whether the service cannot write its fallback file.</param>
 /// <param name="Reason">May name keys, but never quotes a value or an application's message.</param>
@@ -30,6 +33,19 @@ internal sealed record ServiceReport(
     public const int TransitMs = 1_000;
 
     private const long MaxTimeMs = 1L << 48;
+    private const ulong HasMarks = 1UL << 63;
+
+    /// <summary>Whether release 0.6 has sent it. That release knows no marks, and cuts the host's name at a dot.</summary>
+    public bool IsLegacy => Sequence < HasMarks;
+
+    /// <summary>Release 0.6 names the changed keys only in an exit that ends a trial.</summary>
+    public ServiceMarks Marks => !IsLegacy ? (ServiceMarks)(ushort)Sequence : State switch
+    {
+        ServiceState.Current => ServiceMarks.HasPassed,
+        ServiceState.Rejected => ServiceMarks.HasFailed,
+        ServiceState.Exited when Reason.Contains("; changed: ", StringComparison.Ordinal) => ServiceMarks.HasFailed,
+        _ => ServiceMarks.None,
+    };
 
     public long UptimeMs => TimeMs - Process.StartedMs;
 
@@ -44,6 +60,12 @@ internal sealed record ServiceReport(
         : Process.StartedMs < 0 || TimeMs < Process.StartedMs || TimeMs > MaxTimeMs
             ? "the times in the service's report are out of range"
         : null;
+
+    public bool Has(ServiceMarks mark) => (Marks & mark) != 0;
+
+    /// <summary>Returns this report with a higher sequence number.</summary>
+    public ServiceReport Next(ServiceMarks marks) =>
+        this with { Sequence = ((Sequence | ushort.MaxValue) + 1) | HasMarks | (ushort)marks };
 
     public void Encode(IBufferWriter<byte> output)
     {

@@ -14,11 +14,11 @@ namespace KvStore.Protocol.Services;
 /// watch saves a connection. The reporter disposes the client when it ends.
 /// </param>
 /// <param name="program">The name of the program, without its arguments.</param>
+/// <param name="marks">Those that all reports have.</param>
 internal sealed class ServiceReporter(
-    Func<CancellationToken, Task<KvClient>> connect, string program, IReadOnlyList<ServiceSource> sources)
+    Func<CancellationToken, Task<KvClient>> connect, string program, IReadOnlyList<ServiceSource> sources,
+    ServiceMarks marks = default)
 {
-    private const int MaxReasonChars = 300;
-
     /// <summary>Limits the reports of a service whose records change all the time.</summary>
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(100);
 
@@ -27,39 +27,40 @@ internal sealed class ServiceReporter(
 
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _ended = NewSignal();
+    private readonly ReportComposer _composer = new(ServiceProcess.Start(program), sources, marks);
     private TaskCompletionSource _changed = NewSignal();
     private Task? _running;
     private KvClient? _client;
 
-    private ServiceReport _report = new(
-        ServiceProcess.Start(program), Sequence: 0, TimeMs: 0, ServiceState.Trial, IsUnsaved: false, Reason: "",
-        [.. sources.Select(source => (source, RecordDigest.Unknown))]);
+    /// <summary>Why the service cannot report, or null.</summary>
+    public string? Problem => _composer.Fits
+        ? null
+        : $"'kvctl services' will not list this service, because its prefixes exceed the {ServiceReport.MaxBytes >> 10} "
+            + "KiB of a report: use fewer or shorter prefixes";
 
     /// <summary>Sets the state. It does nothing if the state is the same as before, or the service has ended.</summary>
-    /// <param name="digests">For each source, the digest of the records that the state is about.</param>
-    public void Report(ServiceState state, IReadOnlyList<RecordDigest> digests, string reason = "", bool isUnsaved = false)
+    public void Report(ServiceStanding standing)
     {
-        lock (_gate) Set(state, [.. sources.Zip(digests)], reason, isUnsaved);
+        lock (_gate) Send(_composer.Set(standing));
     }
 
     /// <summary>Sends the last report. It gives up within a second.</summary>
     /// <param name="state"><see cref="ServiceState.Stopped"/> or <see cref="ServiceState.Exited"/>.</param>
     public Task EndAsync(ServiceState state, string reason = "")
     {
-        lock (_gate) Set(state, _report.Sources, reason, isUnsaved: false);
+        lock (_gate) Send(_composer.End(state, reason));
         _ended.TrySetResult();
         return _running!;
     }
 
+    /// <summary>Reports a stop that may not happen. If the service runs on, its next report corrects that.</summary>
+    public Task AnnounceStopAsync(CancellationToken limit) => SendAsync(ServiceState.Stopped, limit);
+
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private void Set(ServiceState state, IReadOnlyList<(ServiceSource, RecordDigest)> parts, string reason, bool isUnsaved)
+    private void Send(bool hasChanged)
     {
-        if (reason.Length > MaxReasonChars) reason = $"{reason[..MaxReasonChars]}...";
-        var next = _report with { State = state, Reason = reason, IsUnsaved = isUnsaved };
-        if (_report.HasEnded || (_running is not null && next == _report && parts.SequenceEqual(_report.Sources))) return;
-        _report = next with { Sources = parts };
-        _changed.TrySetResult();
+        if (hasChanged) _changed.TrySetResult();
         _running ??= Task.Run(RunAsync);
     }
 
@@ -78,11 +79,11 @@ internal sealed class ServiceReporter(
         while (!stop.IsCancellationRequested)
         {
             bool isLast;
-            lock (_gate) (_changed, isLast) = (NewSignal(), _report.HasEnded);
+            lock (_gate) (_changed, isLast) = (NewSignal(), _composer.HasEnded);
             var due = _changed.Task.WaitAsync(s_interval, stop);
 
             // The next report makes up for one that fails.
-            await SendAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await SendAsync(state: null, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (isLast) return;
             await due.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (due.IsCompletedSuccessfully)
@@ -90,25 +91,25 @@ internal sealed class ServiceReporter(
         }
     }
 
-    private async Task SendAsync(CancellationToken stop)
+    /// <param name="state">Replaces the state in this report.</param>
+    private async Task SendAsync(ServiceState? state, CancellationToken stop)
     {
+        if (!_composer.Fits) return;
         var client = _client ??= await connect(stop).ConfigureAwait(false);
 
         // An older node would count and log each report as a denied request.
         if (!await client.Admin.TakesReportsAsync(s_interval, stop).ConfigureAwait(false)) return;
 
         // A watch of the prefix is connected to this node, too.
-        var request = new OtherRequest(FrameType.ServiceReport, EncodeLatest, isRepeatable: true);
+        var request = new OtherRequest(FrameType.ServiceReport, output => Encode(state, output), isRepeatable: true);
         await client.AskAsync(client.PrimaryOf(sources[0].Prefix), request, _ => true, s_interval, stop).ConfigureAwait(false);
     }
 
     /// <summary>Runs for each attempt, so that a retry does not present an old state as a new one.</summary>
-    private void EncodeLatest(IBufferWriter<byte> output)
+    private void Encode(ServiceState? state, IBufferWriter<byte> output)
     {
-        lock (_gate)
-        {
-            _report = _report with { Sequence = _report.Sequence + 1, TimeMs = BootClock.NowMs };
-            _report.Encode(output);
-        }
+        ServiceReport report;
+        lock (_gate) report = _composer.Next(BootClock.NowMs);
+        (report with { State = state ?? report.State }).Encode(output);
     }
 }

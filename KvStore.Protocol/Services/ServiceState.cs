@@ -12,7 +12,7 @@ internal enum ServiceState : byte
     /// <summary>It runs with other values.</summary>
     Behind = 2,
 
-    /// <summary>It has refused them, or has failed three times with them.</summary>
+    /// <summary>It has refused them, or has failed repeatedly with them.</summary>
     Rejected = 3,
 
     /// <summary>It has ended cleanly.</summary>

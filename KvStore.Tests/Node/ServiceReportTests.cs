@@ -36,6 +36,27 @@ internal sealed class ServiceReportTests
     }
 
     [Test]
+    public void Nodes_that_restart_in_turn_keep_the_report_of_a_silent_service([Values(3, 5)] int nodes)
+    {
+        using var cluster = new SimCluster(seed: 1, nodes, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
+        cluster.Send(1, FrameType.ServiceReport, Reports.Of(1, "a/").Encode).Error.ShouldBeNull();
+        var sentNs = cluster.World.NowNs;
+        for (var node = 1; node <= nodes; node++)
+        {
+            cluster.World.RunFor(4 * SecondNs);
+            cluster.Crash(node);
+            cluster.Restart(node);
+        }
+
+        cluster.World.RunFor(16 * SecondNs);
+        cluster.Crash(3);
+        cluster.World.RunFor(3 * SecondNs);
+        var reply = List(cluster, 1);
+        (reply.Reports.Single().ArrivedMs + ((cluster.World.NowNs - sentNs) / 1_000_000)).ShouldBeInRange(-100, 1_000);
+        new Rollout(new([])).Judge(reply).Problems.ShouldBe([RolloutProblem.Lost]);
+    }
+
+    [Test]
     public void An_isolated_node_sends_a_service_to_another_one_and_confirms_nothing()
     {
         using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
@@ -47,26 +68,23 @@ internal sealed class ServiceReportTests
     }
 
     [Test]
-    public void Reports_add_no_disk_write_to_those_of_an_idle_cluster()
+    public void Reports_cause_no_disk_write()
     {
-        BytesWritten(reportsPerSecond: 20).ShouldBe(BytesWritten(reportsPerSecond: 0));
-
-        static long BytesWritten(int reportsPerSecond)
+        // An idle cluster writes about every ten seconds. These six lie between two such writes.
+        using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
+        var (before, startNs) = (BytesWritten(), cluster.World.NowNs);
+        for (var second = 0; second < 5; second++)
         {
-            using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
-            var (before, startNs) = (Sum(), cluster.World.NowNs);
-            for (var second = 0; second < 20; second++)
-            {
-                foreach (var id in Enumerable.Range((second * reportsPerSecond) + 1, reportsPerSecond))
-                    cluster.Send(1, FrameType.ServiceReport, Reports.Of(id, $"a/{id}").Encode).Error.ShouldBeNull();
-                cluster.World.RunFor(startNs + ((second + 1) * SecondNs) - cluster.World.NowNs);
-            }
-
-            List(cluster, 2).Reports.Count.ShouldBe(20 * reportsPerSecond);
-            return Sum() - before;
-
-            long Sum() => Enumerable.Range(1, 3).Sum(node => cluster.DiskOf(node).BytesWritten);
+            foreach (var id in Enumerable.Range((second * 80) + 1, 80))
+                cluster.Send(1, FrameType.ServiceReport, Reports.Of(id, $"a/{id}").Encode).Error.ShouldBeNull();
+            cluster.World.RunFor(startNs + ((second + 1) * SecondNs) - cluster.World.NowNs);
         }
+
+        cluster.World.RunFor(SecondNs);
+        List(cluster, 2).Reports.Count.ShouldBe(400);
+        BytesWritten().ShouldBe(before);
+
+        long BytesWritten() => Enumerable.Range(1, 3).Sum(node => cluster.DiskOf(node).BytesWritten);
     }
 
     [Test]

@@ -369,6 +369,8 @@ tests:
         values: 0 0 1 0 0 9 9 0 0 0
       - series: kvd_services{job="kvd", instance="a", state="silent"}
         values: 0 0 0 0 0 0 1 1 1 0
+      - series: kvd_services_stalled{job="kvd", instance="a"}
+        values: 0 0 1 0
       - series: kvd_services_unsaved{job="kvd", instance="a"}
         values: 0x4 1x10
       - series: kvd_services_unsaved{job="kvd", instance="b"}
@@ -394,6 +396,15 @@ tests:
             exp_annotations:
               summary: "Services of kvd keep failing, or have stopped reporting"
               action: "'sudo kvctl services' shows their last reports. Check their hosts and their journals."
+      - eval_time: 1m
+        alertname: KvdServiceStalled
+      - eval_time: 2m
+        alertname: KvdServiceStalled
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: "Services of kvd whose command has held back a change for a minute: 1"
+              action: "'sudo kvctl services' names them. If the command of a watch hangs, end it, and limit its time with 'timeout'."
       - eval_time: 5m
         alertname: KvdServiceUnsaved
       - eval_time: 8m

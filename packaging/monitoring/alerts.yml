@@ -199,6 +199,14 @@ groups:
           summary: "Services of {{ $labels.job }} keep failing, or have stopped reporting"
           action: "'sudo kvctl services' shows their last reports. Check their hosts and their journals."
 
+      - alert: KvdServiceStalled
+        expr: max by (job) (kvd_services_stalled) > 0
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Services of {{ $labels.job }} whose command has held back a change for a minute: {{ $value }}"
+          action: "'sudo kvctl services' names them. If the command of a watch hangs, end it, and limit its time with 'timeout'."
+
       - alert: KvdServiceUnsaved
         expr: max by (job) (kvd_services_unsaved) > 0
         for: 2m

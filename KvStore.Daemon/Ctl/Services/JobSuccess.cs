@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using System.Text;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Messages;
@@ -14,7 +15,7 @@ internal sealed class JobSuccess(long startMs, TimeSpan every)
     private const long ShortestLifeMs = 60_000;
     private const string DueMark = ", due again ";
 
-    private readonly string _text = $"succeeded on {Environment.MachineName}, started {Time(startMs)}";
+    private readonly string _text = $"succeeded on {Dns.GetHostName()}, started {Time(startMs)}";
 
     public long DueMs { get; } = startMs + (long)every.TotalMilliseconds;
 

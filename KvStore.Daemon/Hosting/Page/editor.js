@@ -3,6 +3,7 @@ import { describeFailedWrite, get, put } from './api.js';
 import { fromArray, fromEscaped, fromText, runsOf, toEscaped, toText } from './bytes.js';
 import { $, show } from './dom.js';
 import { moment, size } from './format.js';
+import { showAffectedServices } from './services.js';
 import { lossOf } from './undo.js';
 import { isJson, render } from './viewer.js';
 
@@ -64,6 +65,7 @@ const open = (record, key, saved) => {
   show($('editor-note'), record?.lease ? 'The record stays attached to its lease. If it is a lock, any change makes its holder lose it.'
     : `${record?.expiresAt ? `The record expires at ${moment(record.expiresAt)}. To change that, enter` : 'Enter'} a duration such as 30s or 12h, or never.`);
   showProblem(lossOf(record));
+  showAffectedServices(key);
   $('editor').showModal();
   $(record ? 'editor-value' : 'editor-key').focus();
   $('editor-value').setSelectionRange(0, 0);
@@ -126,6 +128,7 @@ $('editor-form').addEventListener('keydown', event => {
   $('editor-form').requestSubmit();
 });
 $('editor-key').addEventListener('input', () => showProblem(''));
+$('editor-key').addEventListener('change', () => showAffectedServices(fromEscaped($('editor-key').value)));
 $('overwrite').addEventListener('click', () => save(conflicting));
 $('cancel').addEventListener('click', () => mayDiscard() && $('editor').close());
 $('editor').addEventListener('cancel', event => event.target !== $('editor') || mayDiscard() || event.preventDefault());

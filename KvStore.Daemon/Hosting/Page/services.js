@@ -1,12 +1,16 @@
-// The services that watch the open key or folder, and whether they run its values.
+// The services that watch the open key or folder, and whether they run its values. Also the lines about services on
+// the status tab and in the editor.
 import { ApiError, sentence, services } from './api.js';
 import { fromField } from './bytes.js';
 import { $, make, show } from './dom.js';
 import { pause } from './follow.js';
 import { count } from './format.js';
+import { linkTo } from './route.js';
+import { session } from './session.js';
 import { visibleText } from './viewer.js';
 
 const shownRows = 200;
+const shownNames = 3;
 const refreshMs = 1000;
 const idleMs = 5000;
 
@@ -23,14 +27,25 @@ const noteOf = ({ code, message }) =>
   : code === 'restricted' ? 'Only the services of prefixes that your token may read are shown.'
   : ['no_majority', 'reports_dropped', 'records_unread'].includes(code) ? sentence(message) : [];
 
-const levelOf = row => row.state === 'current' && (row.unsaved || !row.confirmed) ? 'degraded' : levels[row.state];
+const levelOf = row => row.failed ? 'critical'
+  : row.state === 'current' && (row.unsaved || !row.confirmed) ? 'degraded' : levels[row.state];
 
-/** A crash loop leaves many equal rows. */
+const placeOf = row => `${row.service} on ${row.host}`;
+
+const isRunning = row => !['stopped', 'exited', 'silent'].includes(row.state);
+
+/** As a prefix, a key also matches the services of longer names. */
+const watches = (row, key) => row.watched.some(one => key.startsWith(fromField(one)));
+
+/** A crash loop leaves many equal rows. A unit with several programs names each. */
 const groupsOf = rows => {
+  const programs = new Map(rows.map(row => [placeOf(row), row.program]));
+  const shared = new Set(rows.filter(row => row.program !== programs.get(placeOf(row))).map(placeOf));
   const groups = new Map();
   for (const row of rows) {
-    const id = JSON.stringify([row.service, row.host, row.state, row.detail]);
-    groups.set(id, { ...row, processes: (groups.get(id)?.processes ?? 0) + 1 });
+    const service = shared.has(placeOf(row)) ? `${row.service} (${row.program})` : row.service;
+    const id = JSON.stringify([service, row.host, row.state, row.detail]);
+    groups.set(id, { ...row, service, processes: (groups.get(id)?.processes ?? 0) + 1 });
   }
   return [...groups.values()]
     .sort((a, b) => states.indexOf(a.state) - states.indexOf(b.state) || b.unsaved - a.unsaved);
@@ -56,10 +71,7 @@ const draw = (rows, notes, isShown) => {
 const refresh = async (prefix, key, signal) => {
   try {
     const answer = await services(key ?? prefix, signal);
-
-    // As a prefix, a key also matches the services of longer names.
-    const rows = answer.services
-      .filter(row => key === null || row.watched.some(one => key.startsWith(fromField(one))));
+    const rows = answer.services.filter(row => key === null || watches(row, key));
     draw(rows, answer.blockers.flatMap(noteOf), rows.some(row => row.state !== 'stopped'));
   } catch (error) {
     if (signal.aborted) return;
@@ -87,5 +99,43 @@ export const showServices = async (prefix, key, isLive) => {
 
     // The pause grows with the cost of the request.
     await pause(Math.min(idleMs, ($('services').hidden ? idleMs : refreshMs) + 4 * (performance.now() - began)));
+  }
+};
+
+const lineOf = (what, rows) => {
+  const names = [...new Set(rows.map(placeOf))];
+  if (names.length === 0) return [];
+  const more = names.length > shownNames ? ` and ${count(names.length - shownNames)} more` : '';
+  const [watched] = rows[0].watched;
+  const link = watched ? [' ', make('a', { href: linkTo(fromField(watched)) }, 'Show the services')] : [];
+  return make('p', {}, `${what}: `, ...visibleText(names.slice(0, shownNames).join(', ')), `${more}.`, ...link);
+};
+
+/** Names the failed and the lost services on the status tab. A port without the API has no route for that. */
+export const followServiceProblems = async signal => {
+  while (session.identity && !signal.aborted) {
+    const began = performance.now();
+    const rows = (await services('', signal).catch(() => null))?.services ?? [];
+    if (signal.aborted) return;
+    const [failed, lost] = [rows.filter(row => row.failed), rows.filter(row => row.lost)];
+    $('service-problems').className = `${failed.length > 0 ? 'critical' : 'degraded'} edged`;
+    $('service-problems').hidden = failed.length + lost.length === 0;
+    show($('service-problems'), ...[lineOf('Failed services', failed), lineOf('Lost services', lost)].flat());
+    await pause(idleMs + 4 * (performance.now() - began));
+  }
+};
+
+let counting = null;
+
+/** Says in the editor how many services a save of the key would reach. */
+export const showAffectedServices = async key => {
+  counting?.abort();
+  const { signal } = counting = new AbortController();
+  show($('editor-services'));
+  const answer = key && await services(key, signal).catch(() => null);
+  if (!answer || signal.aborted) return;
+  const affected = answer.services.filter(row => isRunning(row) && watches(row, key)).length;
+  if (affected > 0) {
+    show($('editor-services'), `A save restarts or reloads ${count(affected)} ${affected === 1 ? 'service' : 'services'}.`);
   }
 };

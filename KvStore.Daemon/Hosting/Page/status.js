@@ -6,6 +6,7 @@ import { clock, count, duration, moment, shortMoment, size } from './format.js';
 import { drawGraphs } from './graphs.js';
 import { drawLayout } from './layout.js';
 import { levels, severityOf } from './nodes.js';
+import { followServiceProblems } from './services.js';
 import { drawActivity } from './usage.js';
 
 const drawHealth = ({ status, obstacle, remarks, node }) => {
@@ -118,6 +119,9 @@ export const showStatus = isActive => {
   polling?.abort();
 
   // The next session may have a token that must not see these keys.
-  if (!isActive) $('activity').hidden = true;
-  if (isActive) poll((polling = new AbortController()).signal);
+  if (!isActive) $('activity').hidden = $('service-problems').hidden = true;
+  if (!isActive) return;
+  polling = new AbortController();
+  poll(polling.signal);
+  followServiceProblems(polling.signal);
 };

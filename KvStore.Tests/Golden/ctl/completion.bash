@@ -66,6 +66,7 @@ _kvctl() {
         --trial) return ;;
         --from) return ;;
         --max-memory) return ;;
+        --service) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -127,7 +128,7 @@ _kvctl() {
         'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'services') asks=keys words='--wait --min --ignore-lost --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'services') asks=keys words='--wait --min --service --ignore-lost --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

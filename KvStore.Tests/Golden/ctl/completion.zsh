@@ -58,6 +58,7 @@ _kvctl() {
         --trial) return ;;
         --from) return ;;
         --max-memory) return ;;
+        --service) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -523,7 +524,7 @@ _kvctl() {
             '--wait:give up if the cluster is unavailable for this long; 0 tries once (default\: no limit)'
             '--restart-on-change:run CMD as a child, and restart it when the variables have changed'
             '--settle:restart CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
-            '--stop-timeout:at a restart, the time from SIGTERM to SIGKILL (default 30s)'
+            '--stop-timeout:the time from SIGTERM to SIGKILL (default 30s)'
             '--fallback:keep the last good values in this file, and use them in an outage or after a bad change'
             '--trial:how long CMD must run before its values count as good (default 10s)'
             '--help:show help'
@@ -552,6 +553,7 @@ _kvctl() {
         'services') asks=keys offers=(
             '--wait:wait up to this long until each service has confirmed the current values'
             '--min:require at least this many services (default 1)'
+            '--service:judge and count only this unit, or this program outside a unit; may be repeated'
             '--ignore-lost:ignore services that have exited or not reported for 15 s'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'

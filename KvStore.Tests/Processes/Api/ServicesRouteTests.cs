@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text;
 using System.Text.Json;
 using KvStore.Protocol.Client;
@@ -100,7 +101,8 @@ internal sealed class ServicesRouteTests
     {
         var monitor = _cluster.OutputOf("token", "create", "nagios", "--role", "monitor").Trim();
         var stranger = _cluster.OutputOf("token", "create", "stranger", "--prefix", "other/").Trim();
-        Reporter("payroll", Source("hidden/")).Report(ServiceState.Rejected, [default], "hidden/PORT", isUnsaved: true);
+        Reporter("payroll", Source("hidden/"))
+            .Report(new(ServiceState.Rejected, [default], "hidden/PORT") { IsUnsaved = true });
         (await ShowsAsync("hidden/", "payroll rejected False")).Text.ShouldContain("hidden/PORT");
         foreach (var prefix in (string[])["", "hidden/"]) (await GetAsync(prefix, stranger))["services"].ShouldBe("[]");
         var seen = (await GetAsync("", monitor)).Text;
@@ -113,6 +115,14 @@ internal sealed class ServicesRouteTests
         foreach (var node in _cluster.Nodes)
             await Eventually.HoldsAsync(async () => await node.MetricsAsync(metrics) is [1, 1]);
 
+        using var browser = new Chromium();
+        await using var tab = await SignInAsync(browser, "prefix=other/");
+        await tab.ClickAsync("#status-tab");
+        await tab.MentionsAsync("#service-problems.critical", $"Failed services: payroll on {Dns.GetHostName()}.");
+        await tab.FitsPhonesAsync();
+        await tab.ClickAsync("#service-problems a");
+        await tab.ShowsAsync(States, "rejected");
+
         static bool NamesBoth(ProcessResult run) => run.Out.Split("Services that ").Length == 3;
     }
 
@@ -120,7 +130,7 @@ internal sealed class ServicesRouteTests
     public async Task The_page_shows_reports_as_text_and_only_where_services_watch()
     {
         await _client.PutAsync("text/env", "v");
-        Reporter("shop", Source("text/env/")).Report(ServiceState.Trial, [RecordDigest.Of([])]);
+        Reporter("shop", Source("text/env/")).Report(new(ServiceState.Trial, [RecordDigest.Of([])]));
         var process = new ServiceProcess(1, "<b>h\u202e", "<img src=x>\e[2J", "sh", 1, 0);
         var reason = $"<i>a</i>\n{new string('w', 100)}";
         var report =
@@ -177,6 +187,7 @@ internal sealed class ServicesRouteTests
         {
             var value = $"indigo{++edits}";
             await tab.ClickAsync("#edit");
+            await tab.ShowsAsync("#editor-services", "A save restarts or reloads 1 service.");
             await tab.FillAsync("#editor-value", value);
             await tab.ClickAsync("#save");
             await tab.ShowsAsync("#value", value);
@@ -186,6 +197,10 @@ internal sealed class ServicesRouteTests
             await tab.ShowsAsync(States, "current");
             return await tab.EvaluateAsync<bool>("seen.includes('trial')");
         });
+
+        // On a phone, the author of a change has a line of its own, so it does not wrap within words.
+        await tab.ResizeAsync(390);
+        await tab.WaitForAsync("document.querySelector('#recorded .what')?.offsetWidth > 280");
         service.Signal(BackgroundProcess.SigTerm);
         service.End();
     }
@@ -217,7 +232,7 @@ internal sealed class ServicesRouteTests
             digests.Add(RecordDigest.Of(first.Records.Values));
         }
 
-        Reporter(program, sources).Report(ServiceState.Current, digests);
+        Reporter(program, sources).Report(new(ServiceState.Current, [.. digests]));
     }
 
     private async Task FillAsync(string prefix, int thousands)

@@ -113,6 +113,27 @@ internal sealed class ChildProcessTests : ServiceFixture
         next.End().ExitCode.ShouldBe(0);
     }
 
+    [TestCase("lock", "")]
+    [TestCase("exec --restart-on-change --env", "/")]
+    [TestCase("watch", "/")]
+    public void A_stop_lets_a_program_behind_a_script_finish(string verb, string suffix)
+    {
+        const string Program = "trap 'sleep 4; echo finished; exit' TERM; echo running; sleep 600 & wait";
+        using var service = Start([.. verb.Split(' '), Key + suffix, "--", "sh", "-c", "sh -c \"$0\"; true", Program]);
+        service.Prints("running").Signal(SigTerm);
+        service.End().Out.ShouldBe("running\nfinished\n");
+    }
+
+    [Test]
+    public void A_stop_kills_a_descendant_after_the_stop_timeout_and_says_so()
+    {
+        using var service = Start(
+            "exec", "--env", Key, "--restart-on-change", "--stop-timeout", "1s", "--",
+            "sh", "-c", "(trap '' TERM; echo running; exec sleep 600); true");
+        service.Prints("running").Signal(SigTerm);
+        service.End().Error.ShouldMatch("killing the processes that '.*sh' has left");
+    }
+
     [Test]
     public void On_a_terminal_the_command_reads_input_is_suspended_and_is_interrupted()
     {

@@ -37,14 +37,53 @@ internal sealed class FallbackTests
     public void UseSharedCluster() => Use(SharedCluster.Secured);
 
     [Test]
-    public void Three_crashes_bring_back_the_saved_values_and_their_own_crash_ends_kvctl()
+    public void Each_crash_brings_back_the_saved_values_and_after_two_their_own_crash_ends_kvctl()
     {
         Exec().Out.ShouldBe("1\n");
         using var service = Start(trial: "1h").Prints("start 1\n");
         Put("A", "bad");
-        service.Prints("start 1\nstart bad\nstart bad\nstart bad\nstart 1\n");
+        service.Prints("start 1\nstart bad\nstart 1\nstart bad\nstart 1\n");
         service.Prints("exited with status 3; changed: A\n").Type("5\n");
         (service.End().ExitCode, Saved).ShouldBe((5, "1"));
+    }
+
+    [Test]
+    public void A_clean_exit_is_a_failure_only_of_the_command_line_that_has_proven_the_copy()
+    {
+        const string Piped = "{ echo start $A; [ $A != bad ] || exit 3; read status; } | cat";
+        using (var first = Start(script: Piped)) Eventually.Holds(() => File.Exists($"{_path}.command"));
+        Put("A", "bad");
+        using (var job = Start(trial: "1h", "echo start $A")) (job.End().ExitCode, job.Out).ShouldBe((0, "start bad\n"));
+        using var service = Start(trial: "1h", Piped).Prints("start bad\nstart 1\n");
+        service.Prints("exited with status 0; changed: A");
+    }
+
+    [Test]
+    public void An_override_that_was_empty_at_the_start_may_become_empty_again()
+    {
+        using var service = BackgroundProcess.Kvctl(
+            _token, "exec", "--env", Prefix, "--env", $"{Prefix}host/", "--restart-on-change", "--trial", "10ms",
+            "--", "sh", "-c", Service);
+        _cluster.Done("services", Prefix, "--wait", "2m");
+        Put("host/A", "2");
+        service.Prints("start 2\n");
+        _cluster.Done("delete", $"{Prefix}host/A");
+        service.Prints("start 1\nstart 2\nstart 1\n");
+    }
+
+    [Test]
+    public void A_standby_proves_no_values_until_it_has_the_lock()
+    {
+        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
+        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x").Prints("held");
+        using var standby = BackgroundProcess.Kvctl(
+            token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "3s", "--",
+            "kvctl", "lock", key, "--", "sleep", "600");
+        Eventually.Holds(() => _cluster.Operate("services", Prefix), run => Regex.IsMatch(run.Out, "sleep .* standby: no holder"));
+        Saved.ShouldBeNull();
+        holder.Type("\n");
+        _cluster.Done("services", Prefix, "--wait", "2m");
+        Saved.ShouldBe("1");
     }
 
     [TestCase("put", "LD_PRELOAD", "--allow LD_PRELOAD")]
@@ -128,7 +167,7 @@ internal sealed class FallbackTests
         Eventually.Holds(() => File.Exists(_path));
         var proven = File.ReadAllBytes(_path);
         _cluster.Done("delete", $"{Prefix}host/A");
-        service.Prints("if that is intended, restart").Prints("start 2\n");
+        service.Prints("if that is intended, restart the service").Prints("start 2\n");
         var job = Kvctl.Run(_token, [.. exec, "--", "printenv", "A"]);
         job.Error.ShouldContain("this start drops its old variables");
         (job.Out, service.Out).ShouldBe(("1\n", "start 2\n"));
@@ -300,9 +339,9 @@ internal sealed class FallbackTests
     private ProcessResult Exec(string timeout = "5s") => Kvctl.Run(
         _token, "--timeout", timeout, "exec", "--env", Prefix, "--fallback", _path, "--", "printenv", "A", "LD_PRELOAD");
 
-    private BackgroundProcess Start(string trial = "10ms") => BackgroundProcess.Kvctl(
+    private BackgroundProcess Start(string trial = "10ms", string script = Service) => BackgroundProcess.Kvctl(
         _token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", trial,
-        "--", "sh", "-c", Service);
+        "--", "sh", "-c", script);
 
     private ConfigurationRoot Configure() => (ConfigurationRoot)new ConfigurationBuilder()
         .AddKvd(Prefix, fallback: new FileInfo(_path), async next =>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using NUnit.Framework;
@@ -13,8 +14,8 @@ internal sealed class LockCommandTests : ServiceFixture
     public void A_waiter_starts_after_the_holder_with_a_greater_fencing_token()
     {
         using var holder = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE; read line").Prints("\n");
-        ValueOf(Key).ShouldBe($"{Environment.MachineName} pid {holder.Id}");
-        using var waiter = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE").Prints($"held by {Environment.MachineName} pid {holder.Id}");
+        ValueOf(Key).ShouldBe($"{Dns.GetHostName()} pid {holder.Id}");
+        using var waiter = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE").Prints($"held by {Dns.GetHostName()} pid {holder.Id}");
         waiter.Out.ShouldBeEmpty();
         holder.Type("\n");
         ulong.Parse(waiter.End().Out, CultureInfo.InvariantCulture).ShouldBeGreaterThan(ulong.Parse(holder.End().Out, CultureInfo.InvariantCulture));

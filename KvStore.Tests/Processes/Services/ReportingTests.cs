@@ -11,6 +11,8 @@ namespace KvStore.Tests.Processes.Services;
 [Parallelizable]
 internal sealed class ReportingTests : ServiceFixture
 {
+    public const string Verb = "read-settings";
+
     private const string Secret = "hunter2";
 
     private static string Prefix => SharedCluster.Prefix;
@@ -30,7 +32,7 @@ internal sealed class ReportingTests : ServiceFixture
         Put("LD_PRELOAD", Secret);
         Shows("rejected: a key is refused; changed: .*LD_PRELOAD");
         Run("delete", "--prefix", Prefix).ExitCode.ShouldBe(0);
-        Shows("behind: no key is left under .*");
+        Shows("behind: no key is left under .*; if that is intended, restart the service");
         Put("A", "2");
         Shows("trial: ");
         service.Prints("stopping\n").Type("\n");
@@ -57,6 +59,65 @@ internal sealed class ReportingTests : ServiceFixture
         service.Type("\n");
         Shows("exited: exited with 4");
         service.End().Out.ShouldBe("start\nstart\nstart\nstart\n");
+    }
+
+    [TestCase("exit 3", 3)]
+    [TestCase("exit 0", 0)]
+    [TestCase("kill $$", 143)]
+    public void An_end_in_the_trial_of_a_change_is_a_failure_that_ends_a_wait(string end, int status)
+    {
+        Put("A", "1");
+        using var service = Exec($"[ $A = 1 ] || {end}; read x", "3s");
+        Shows("current: ");
+        Put("A", "2");
+        service.End().ExitCode.ShouldBe(status);
+        var wait = Run("services", Prefix, "--ignore-lost", "--wait", "1h");
+        wait.Out.ShouldMatch("(?s)exited .*changed: A.*1 service has failed");
+    }
+
+    [Test]
+    public void A_program_that_is_asked_to_stop_in_its_trial_has_not_failed(
+        [Values(BackgroundProcess.SigTerm, BackgroundProcess.SigQuit)] int signal)
+    {
+        Put("A", "1");
+        using var service = Exec("trap 'exit 0' TERM QUIT; echo start $A; while :; do sleep 0.1; done", "5s");
+        Shows("current: ");
+        Put("A", "2");
+        service.Prints("start 2\n").Signal(signal);
+        service.End().ExitCode.ShouldBe(0);
+        Shows("stopped: .*");
+    }
+
+    [Test]
+    public void A_report_has_the_whole_host_name_and_the_time_left_of_a_trial()
+    {
+        if (!Environment.IsPrivilegedProcess) Assert.Ignore("a host name of its own needs root");
+        Put("A", "1");
+        using var service = new BackgroundProcess(
+            "unshare", "--uts", "sh", "-c", "hostname app.east.example.com && exec \"$@\"", "sh", "kvctl", "--endpoints",
+            Cluster.Endpoints, "exec", "--env", Prefix, "--restart-on-change", "--trial", "1h", "--", "sleep", "600");
+        Shows("trial: its trial ends within .*");
+        Run("services", Prefix).Out.ShouldContain(" app.east.example.com ");
+    }
+
+    [Test]
+    public void A_service_with_too_many_prefixes_warns_that_it_is_not_listed()
+    {
+        var prefixes = Enumerable.Range(0, 3).SelectMany(i => (string[])["--env", $"{Prefix}{i}{new string('p', 1_400)}/"]);
+        var run = Run(["exec", .. prefixes, "--restart-on-change", "--", "true"]);
+        run.Error.ShouldContain("'kvctl services' will not list this service");
+        run.ExitCode.ShouldBe(0);
+    }
+
+    [Test]
+    [Parallelizable]
+    public void The_log_and_check_name_a_run_that_has_held_back_a_change_for_a_minute()
+    {
+        using var service = Start("watch", Prefix, "--", "sh", "-c", "echo running; exec sleep 600").Prints("running");
+        Put("A", "1");
+        service.Prints("has held back a change for over");
+        Shows("behind: a run of its command has held back a change .*");
+        Eventually.Holds(() => Run("check"), check => check.Out.Contains("has held back", StringComparison.Ordinal));
     }
 
     [TestCase("LD_PRELOAD", "true", "a key is refused")]
@@ -110,6 +171,24 @@ internal sealed class ReportingTests : ServiceFixture
         Shows("stopped: .*");
         Put("A", Secret);
         Shows("exited: the first load has failed", () => Should.Throw<FormatException>(() => Configure()));
+    }
+
+    [Test]
+    public void A_program_without_a_host_reports_the_signal_that_ends_it()
+    {
+        Put("A", "1");
+        using var program = new BackgroundProcess("dotnet", GetType().Assembly.Location, Verb, Cluster.Endpoints, Prefix);
+        Shows("current: ");
+        program.Signal(BackgroundProcess.SigTerm);
+        program.End().ExitCode.ShouldBe(143);
+        Shows("stopped: .*");
+    }
+
+    /// <summary>That program. It runs until its input ends.</summary>
+    public static int RunProgram(string connection, string prefix)
+    {
+        _ = new ConfigurationBuilder().AddKvd(prefix, connection).Build();
+        return Console.In.Read();
     }
 
     private ConfigurationRoot Configure() => (ConfigurationRoot)new ConfigurationBuilder()

@@ -1,3 +1,4 @@
+using System.Net;
 using NUnit.Framework;
 using Shouldly;
 
@@ -13,7 +14,7 @@ internal sealed class RunOnceCommandTests : ServiceFixture
         var results = new[] { first.End(), second.End(), third.End(), Run("run-once", Key, "--every", "1h", "--wait", "0", "--", "echo", "ran") };
         results.ShouldAllBe(result => result.ExitCode == 0);
         string.Concat(results.Select(result => result.Out)).ShouldBe("ran\n");
-        results[^1].Error.ShouldContain($"succeeded on {Environment.MachineName}");
+        results[^1].Error.ShouldContain($"succeeded on {Dns.GetHostName()}");
 
         BackgroundProcess Job() => Start("run-once", Key, "--every", "1h", "--", "echo", "ran");
     }

@@ -15,7 +15,7 @@ namespace KvStore.Tests.Protocol.Services;
 /// </remarks>
 internal sealed class RolloutRun(int seed, Action<string, long> count)
 {
-    private const int TickMs = 1_000, Interval = 5, Quiet = 15, Calm = 200, Retirement = Calm + 8, End = 330;
+    private const int TickMs = 1_000, Interval = 5, Quiet = 15, Calm = 200, Retirement = Calm + 14, End = 330;
     private const int TokenBytes = 40_000;
 
     private readonly Random _random = new(seed);
@@ -81,7 +81,9 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
 
     private void ChangeRecords()
     {
-        if (HasFaults && Chance(.03)) _records.Write(Pick("a/env/k", "a/host/k", "b/k"), $"{_now}");
+        // A container that has rejected the records and is gone counts as failed until they change.
+        if (_now == Calm) _records.Write("a/env/k", "last");
+        else if (HasFaults && Chance(.03)) _records.Write(Pick("a/env/k", "a/host/k", "b/k"), $"{_now}");
         else if (HasFaults && Chance(_records.Has("a/env/new") ? .2 : .02))
         {
             // The undo of a new key brings an earlier digest back.
@@ -152,7 +154,8 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         }
 
         var host = _plan.Naming switch { "units" => service.Number, "twins" => service.Number / 2, _ => _everyone.Count };
-        var identity = new ServiceProcess((ulong)_everyone.Count, $"{host}", "", "shop", (ulong)service.Boot, NowOf(service));
+        var unit = _plan.Naming == "containers" ? "" : "shop.service";
+        var identity = new ServiceProcess((ulong)_everyone.Count, $"{host}", unit, "shop", (ulong)service.Boot, NowOf(service));
         var report = Reports.Of(0) with { Process = identity, State = ServiceState.Trial };
         _everyone.Add(service.Process = new Process(service, _now) { Report = report, Seen = _now - 1 - service.Number });
     }
@@ -177,10 +180,12 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         process.Sent = _now;
         var report = process.Report with
         {
-            Sequence = (ulong)_now,
+            Sequence = (ulong)_now << 16,
             TimeMs = NowOf(process.Service),
             Sources = [.. process.Service.Sources.Select(source => (source, _records[process.Seen, source].Digest))],
         };
+        process.Marks |= report.State == ServiceState.Current ? ServiceMarks.HasPassed : default;
+        report = report.Next(process.Marks | (report.State == ServiceState.Rejected ? ServiceMarks.HasFailed : default));
         var reached = Reachable();
         _random.Shuffle(reached);
         if (reached is not [var first, .. var others]) return;
@@ -225,7 +230,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         count("confirmed among faults", HasFaults ? 1 : 0);
         var good = _wait.Runs.Where(run => run.Process.Service.Sources.All(source => HadValues(source, run.Seen)))
             .Select(run => run.Process).ToHashSet();
-        good.DistinctBy(process => process.Service).Count().ShouldBeGreaterThanOrEqualTo(_wait.Goal.MinServices, $"{_now}");
+        good.DistinctBy(process => process.Service).Count().ShouldBeGreaterThanOrEqualTo(_wait.Goal.MinServices ?? 1, $"{_now}");
         foreach (var process in _everyone.Except(good))
         {
             var falseZero = $"false 0 at {_now}: {process.Report} is not good; {_plan}";
@@ -233,6 +238,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
                 answering.Any(node => node.Table == table).ShouldBeFalse(falseZero);
             if (process.Heard is not var (heard, witnesses, isDropped)) continue;
             var isExcused = process.Report.State == ServiceState.Stopped || _wait.Goal.IgnoresLost || isDropped
+                || process is { Report: { State: ServiceState.Exited, Process.Unit: "" }, Marks: ServiceMarks.None }
                 || _everyone.Any(other => other.Report.Process.Host == process.Report.Process.Host && other.Started > heard)
                 || witnesses.Any(node => node.DownUntil > heard);
             (_now - heard > Quiet && isExcused).ShouldBeTrue(falseZero);
@@ -291,6 +297,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         public required int Seen { get; set; }
         public int Sent { get; set; } = -Interval;
         public int? Ended { get; set; }
+        public ServiceMarks Marks { get; set; }
         public (int Tick, Node[] Witnesses, bool IsDropped)? Heard { get; set; }
         public (int Tick, ReportTable By)? Refused { get; set; }
     }

@@ -51,6 +51,16 @@ internal sealed class ReportExchange(NodeContext node)
         lock (_gate) return Table?.Read(self, prefix, NowMs) ?? new ServicesReply([], [(self, ReportCoverage.Starting)]);
     }
 
+    /// <summary>Takes the reports that another node has sent.</summary>
+    public void Adopt(ServicesReply share)
+    {
+        var nowMs = NowMs;
+        lock (_gate)
+        {
+            foreach (var received in share.Reports) Table?.TryAdd(received.Shifted(nowMs), isFromService: false, nowMs);
+        }
+    }
+
     private void Expire()
     {
         var tokens = node.Topology.Tokens ?? [];
@@ -74,11 +84,6 @@ internal sealed class ReportExchange(NodeContext node)
 
     private void Receive(ReadOnlySpan<byte> body)
     {
-        if (!PeerBody.TryRead(body, ServicesReply.Decode, out var batch)) return;
-        var nowMs = NowMs;
-        lock (_gate)
-        {
-            foreach (var received in batch.Reports) Table?.TryAdd(received.Shifted(nowMs), isFromService: false, nowMs);
-        }
+        if (PeerBody.TryRead(body, ServicesReply.Decode, out var batch)) Adopt(batch);
     }
 }

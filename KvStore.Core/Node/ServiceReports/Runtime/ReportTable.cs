@@ -79,7 +79,7 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
     public void Expire(long nowMs, Func<string, bool> isRevoked)
     {
         var all = _accounts.Values.SelectMany(account => account.Reports.Values).ToList();
-        var obsolete = ReceivedReport.ReplacedAmong(all, nowMs, received => isRevoked(received.Token));
+        var obsolete = Successors.ReplacedAmong(all, nowMs, received => isRevoked(received.Token));
         foreach (var received in obsolete.Concat(all.Where(received => nowMs - received.ArrivedMs > RetentionMs)))
         {
             var account = _accounts[received.Token];

@@ -5,7 +5,7 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 
-/// <summary>Finds the services that have rejected their values, cannot save them, or are lost.</summary>
+/// <summary>Finds the services that have rejected their values, cannot save them, hold them back, or are lost.</summary>
 internal static class ServiceDiagnosis
 {
     private const int MaxNames = 3;
@@ -38,6 +38,10 @@ internal static class ServiceDiagnosis
             yield return new(
                 $"Services that have failed or stopped reporting: {lost}",
                 "'kvctl services' shows their last reports. Check their hosts and their journals.", IsRemark: true);
+        if (NamesOf(services.Stalled) is { } stalled)
+            yield return new(
+                $"Services whose command has held back a change for over a minute: {stalled}",
+                "If the command hangs, end it on that host, and limit its time with 'timeout'.", IsRemark: true);
         if (NamesOf(services.Unsaved) is { } unsaved)
             yield return new(
                 $"Services that cannot write their fallback files: {unsaved}",

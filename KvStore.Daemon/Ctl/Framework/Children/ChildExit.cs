@@ -13,6 +13,9 @@ internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpir
     /// <summary>A signal that asks for a stop is no failure.</summary>
     public bool IsFailure => !IsSuccess && OwnCode == Code;
 
+    /// <summary>Whether kvctl has got a signal for it, which may have asked for this end.</summary>
+    public bool FollowsSignal { get; init; }
+
     /// <summary>Whether it ended by itself before its descendants did, so that their work was cut short.</summary>
     public bool LeftProcesses { get; init; }
 

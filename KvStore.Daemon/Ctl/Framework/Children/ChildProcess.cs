@@ -28,7 +28,8 @@ internal sealed record ChildOptions
 
     /// <summary>
     /// For a command without <see cref="Remaining"/>: the time from <see cref="Stop"/> to SIGKILL. Its descendants then
-    /// get SIGTERM only when it has ended, so that it can stop its workers itself.
+    /// get SIGTERM only when it has ended, so that it can stop its workers itself. They get the same time after a
+    /// signal to kvctl, or <see cref="UsualStopTimeout"/> if this is null.
     /// </summary>
     public TimeSpan? StopTimeout { get; init; }
 
@@ -61,15 +62,18 @@ internal static class ChildProcess
     public static async Task<ChildExit> RunAsync(ChildCommand command, ChildOptions options, CtlContext context)
     {
         var (channel, guardsEnd) = GuardChannel.Pair();
-        var signals = Forward(channel);
+        var hasSignal = false;
+        var signals = Forward(channel, () => Volatile.Write(ref hasSignal, true));
         try
         {
+            var stopTimeout = options.StopTimeout ?? ChildOptions.UsualStopTimeout;
+            channel.Send(new GuardMessage(GuardMessageKind.StopTimeout, (long)stopTimeout.TotalNanoseconds));
             if (options.SparesDaemons) channel.Send(new GuardMessage(GuardMessageKind.SpareDaemons));
             int guard;
             using (guardsEnd) guard = StartGuard(command, options, guardsEnd, context);
             using var suspension = ProcessStatus.Own.HasTerminal ? new Suspension() : null;
             var ended = Task.Factory.StartNew(
-                () => AwaitReport(channel, guard, options, suspension),
+                () => AwaitReport(channel, guard, options, suspension, SayKilling),
                 default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             s_isServing = true;
             await SuperviseAsync(channel, options, ended);
@@ -81,19 +85,23 @@ internal static class ChildProcess
                     + $"for them, or {(options.SparesDaemons ? "start them with setsid" : "stop them")}");
             }
 
-            return report.Kind switch
+            var exit = report.Kind switch
             {
                 GuardMessageKind.Ended => ChildExit.OfWaitStatus((int)report.Value),
                 GuardMessageKind.EndedEarly => ChildExit.OfWaitStatus((int)report.Value) with { LeftProcesses = true },
                 GuardMessageKind.NotStarted => throw command.Failure((int)report.Value),
                 _ => ChildExit.Killed with { IsExpired = report.Kind == GuardMessageKind.Expired },
             };
+            return exit with { FollowsSignal = Volatile.Read(ref hasSignal) };
         }
         finally
         {
             foreach (var registration in signals) registration.Dispose();
             channel.Dispose();
         }
+
+        void SayKilling() =>
+            context.Say($"kvctl: killing the processes that '{command.Name}' has left, which did not end in time");
     }
 
     /// <summary>Replaces this process with the command, which keeps its pid and its inherited descriptors.</summary>
@@ -114,11 +122,12 @@ internal static class ChildProcess
     public static PosixSignalRegistration KeepTerminalSettings() =>
         PosixSignalRegistration.Create(PosixSignal.SIGCONT, signal => signal.Cancel = true);
 
-    private static List<PosixSignalRegistration> Forward(GuardChannel channel) =>
+    private static List<PosixSignalRegistration> Forward(GuardChannel channel, Action onSignal) =>
     [
         .. s_forwarded.Select(number => PosixSignalRegistration.Create((PosixSignal)number, signal =>
         {
             signal.Cancel = true;
+            onSignal();
 
             // The terminal sends Ctrl-C and Ctrl-\ to the command, too. Many programs take a second one as an order to skip their cleanup.
             if (number is SigInt or SigQuit && ProcessStatus.Own.IsInForeground) return;
@@ -203,7 +212,7 @@ internal static class ChildProcess
             {
                 var killAtNs = BootTimeNs() + (long)timeout.TotalNanoseconds;
                 channel.Send(new GuardMessage(GuardMessageKind.Deadline, killAtNs));
-                channel.Send(new GuardMessage(GuardMessageKind.TerminateCommand));
+                channel.Send(new GuardMessage(GuardMessageKind.Signal, SigTerm));
                 return;
             }
 
@@ -222,7 +231,7 @@ internal static class ChildProcess
     }
 
     private static GuardMessage AwaitReport(
-        GuardChannel channel, int guard, ChildOptions options, Suspension? suspension)
+        GuardChannel channel, int guard, ChildOptions options, Suspension? suspension, Action onKilling)
     {
         GuardMessage report;
         while (true)
@@ -231,6 +240,7 @@ internal static class ChildProcess
             if (report.Kind == GuardMessageKind.Stopped) suspension?.Follow((int)report.Value);
             else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke();
             else if (report.Kind == GuardMessageKind.CommandEnded) options.OnEnded?.Invoke();
+            else if (report.Kind == GuardMessageKind.KillingDescendants) onKilling();
             else break;
         }
 

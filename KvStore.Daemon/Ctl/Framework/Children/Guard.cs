@@ -48,8 +48,10 @@ internal sealed unsafe class Guard
     private long _deadlineNs;
     private long _graceEndNs = NoDeadline;
     private long _lingerEndNs = NoDeadline;
-    private bool _isToldToStop;
-    private bool _hasGraceUntilDeadline;
+    private long _stopTimeoutNs;
+
+    /// <summary>When the last signal that asks for a stop was passed on, or null.</summary>
+    private long? _toldToStopNs;
     private int _command;
     private bool _isCommandStopped;
     private bool _isTerminating;
@@ -59,6 +61,8 @@ internal sealed unsafe class Guard
 
     /// <summary>It contains neither "kvctl" nor "kvd", so that `pkill -9 kvctl` spares the guard.</summary>
     private static ReadOnlySpan<byte> Name => "kv-guard"u8;
+
+    private bool IsToldToStop => _toldToStopNs is not null;
 
     /// <summary>Whether kvctl started this process as a guard.</summary>
     public static bool IsCalled(string[] args) => args is [Verb, _, _, _, ..] && Name.SequenceEqual(ChildEnvironment.OwnStrings("cmdline")[0]);
@@ -119,11 +123,11 @@ internal sealed unsafe class Guard
             ReadSignals();
             var isOrphaned = !ReadOrders();
             if (!Reap()) return _report!.Value;
-            var killAtNs = _hasGraceUntilDeadline ? _deadlineNs : Math.Min(_deadlineNs, _graceEndNs);
+            var killAtNs = Math.Min(_deadlineNs, _graceEndNs);
             if (isOrphaned || BootTimeNs() >= killAtNs) break;
-            if (_report is { } ended && (_isToldToStop || BootTimeNs() >= _lingerEndNs))
+            if (_report is { } ended && (IsToldToStop || BootTimeNs() >= _lingerEndNs))
             {
-                if (!_isToldToStop && !_isTerminating) _report = ended with { Kind = GuardMessageKind.EndedEarly };
+                if (!IsToldToStop && !_isTerminating) _report = ended with { Kind = GuardMessageKind.EndedEarly };
                 Terminate();
             }
 
@@ -132,6 +136,7 @@ internal sealed unsafe class Guard
             Wait([new(_signals), new(_channel.Descriptor), new(timer)], timeoutMs);
         }
 
+        if (_report is not null) _channel.Send(new GuardMessage(GuardMessageKind.KillingDescendants));
         _report ??= new GuardMessage(GuardMessageKind.Expired);
 
         // A process may fork between the listing and the signal, so this repeats until no child is left.
@@ -173,8 +178,10 @@ internal sealed unsafe class Guard
         if (_isCommandStopped || waitStatus == Continued) return;
         _report = new GuardMessage(GuardMessageKind.Ended, waitStatus);
         _channel.Send(new GuardMessage(GuardMessageKind.CommandEnded));
-        _lingerEndNs = BootTimeNs() + (_isToldToStop ? 0 : LingerNs);
-        _graceEndNs = _lingerEndNs + GraceNs;
+        _lingerEndNs = BootTimeNs() + (IsToldToStop ? 0 : LingerNs);
+
+        // If the command is a script that dies at once, its program still gets the whole time.
+        _graceEndNs = Math.Max(_lingerEndNs + GraceNs, _toldToStopNs + _stopTimeoutNs ?? 0);
     }
 
     /// <returns>False if kvctl has gone.</returns>
@@ -184,20 +191,13 @@ internal sealed unsafe class Guard
         {
             if (order.Kind == GuardMessageKind.Signal) SignalCommand((int)order.Value);
             else if (order.Kind == GuardMessageKind.Terminate) Terminate();
-            else if (order.Kind == GuardMessageKind.TerminateCommand) TerminateCommand();
+            else if (order.Kind == GuardMessageKind.StopTimeout) _stopTimeoutNs = order.Value;
             else if (order.Kind == GuardMessageKind.SpareDaemons) _sessions = [_start.Session, _command];
             else if (order.Kind == GuardMessageKind.Deadline) _deadlineNs = order.Value;
             else return false;
         }
 
         return true;
-    }
-
-    /// <summary>If the command is a script that dies at once, its program still gets the whole time.</summary>
-    private void TerminateCommand()
-    {
-        _hasGraceUntilDeadline = true;
-        SignalCommand(SigTerm);
     }
 
     private void Terminate()
@@ -209,7 +209,7 @@ internal sealed unsafe class Guard
     /// <summary>Once the command is reaped, its pid may belong to another process.</summary>
     private void SignalCommand(int signal)
     {
-        _isToldToStop |= signal is SigInt or SigQuit or SigTerm;
+        if (signal is SigInt or SigQuit or SigTerm) _toldToStopNs = BootTimeNs();
         if (_report is null) _ = Kill(_command, signal);
     }
 

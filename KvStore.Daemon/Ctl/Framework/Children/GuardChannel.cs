@@ -14,14 +14,14 @@ internal enum GuardMessageKind : long
     /// <summary>To the guard: send SIGTERM to the command and all its descendants.</summary>
     Terminate,
 
-    /// <summary>To the guard: send SIGTERM to the command, and to its descendants when it has ended.</summary>
-    TerminateCommand,
-
     /// <summary>To the guard: leave descendants alone that have started a session.</summary>
     SpareDaemons,
 
     /// <summary>To the guard: kill them all at this boot time, in nanoseconds.</summary>
     Deadline,
+
+    /// <summary>To the guard: after a signal that asks for a stop, give descendants so many nanoseconds.</summary>
+    StopTimeout,
 
     /// <summary>From the guard: all have ended, the command with this wait status.</summary>
     Ended,
@@ -43,6 +43,9 @@ internal enum GuardMessageKind : long
 
     /// <summary>From the guard: the command's own process has ended. Its descendants may still run.</summary>
     CommandEnded,
+
+    /// <summary>From the guard: descendants have outlived the command for too long, and get SIGKILL.</summary>
+    KillingDescendants,
 }
 
 [StructLayout(LayoutKind.Sequential)]

@@ -18,10 +18,13 @@ internal sealed class EmptyPrefixes
     public ScanRecord[][] Fill(Reading reading, ValueSet? old)
     {
         var records = reading.Records;
+        var overrides = Enumerable.Range(0, records.Length).SkipWhile(place => records[place] is []).ToHashSet();
         if (reading is { IsStale: false, MayBeRestoring: false })
-            _accepted ??= [.. Enumerable.Range(0, records.Length).SkipWhile(place => records[place] is [])];
-        _accepted?.RemoveWhere(place => records[place] is not []);
+            _accepted ??= [.. overrides.Where(place => records[place] is [])];
+
+        // If the earlier prefixes are empty, too, the whole configuration is gone, and not just an override.
+        overrides.IntersectWith(_accepted ?? []);
         return [.. records.Select((part, place) =>
-            part is [] && _accepted?.Contains(place) != true ? old?.Records[place] ?? [] : part)];
+            part is [] && !overrides.Contains(place) ? old?.Records[place] ?? [] : part)];
     }
 }

@@ -25,7 +25,7 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait("give up if the cluster is unavailable for this long");
     private readonly Option<bool> _restart = Parameters.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
-    private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "at a restart, the time from SIGTERM to SIGKILL (default 30s)");
+    private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
     private readonly Option<string?> _fallback = Parameters.Text(
         "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
     private readonly Option<TimeSpan?> _trial = Parameters.Duration(
@@ -83,9 +83,15 @@ internal sealed class ExecCommand : CtlCommand
         var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
         try
         {
-            reporter?.Report(ServiceState.Behind, [.. prefixes.Select(_ => RecordDigest.Unknown)], "it is starting");
+            reporter?.Report(new(ServiceState.Behind, Digests: null, "it is starting"));
             await OfferFirstValuesAsync(parse, supply, status, context);
             if (reporter is not null) return await SuperviseAsync(parse, command, supply, status, reporter, context);
+        }
+        catch (KvException) when (choice.Standing(TimeSpan.Zero) is { State: ServiceState.Rejected } refusal)
+        {
+            // The report of the exit must name the refused records.
+            reporter?.Report(refusal);
+            throw;
         }
         finally
         {
@@ -124,10 +130,10 @@ internal sealed class ExecCommand : CtlCommand
         var followers = supply.Environment.Prefixes.Select(prefix =>
             new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, supply.Fallback));
         await using var watches = new FollowerGroup([.. followers], context.Interrupted);
-        var restarter = new Restarter(command, supply, watches, reporter, context);
+        using var wakeup = new Wakeup();
+        using var locks = new LockWaits(wakeup.Set);
+        var restarter = new Restarter(command, supply, watches, locks, wakeup, reporter, context);
         var exit = await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
-        if (exit.IsFailure && !context.Interrupted.IsCancellationRequested)
-            await reporter.EndAsync(ServiceState.Exited, supply.Choice.Describe(exit));
         return exit.OwnCode;
     }
 
@@ -145,6 +151,7 @@ internal sealed class ExecCommand : CtlCommand
         return new FallbackFile(path, context.ClientOptions, environment.Prefixes, context.Warn)
         {
             SavesUntried = !parse.GetValue(_restart),
+            Command = [.. context.Settings.Child!.Words.Select(RawArguments.ToBytes)],
         };
     }
 

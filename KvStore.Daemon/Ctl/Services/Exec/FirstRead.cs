@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
@@ -19,11 +20,14 @@ internal static class FirstRead
     {
         await using var client = await context.ConnectAsync();
         var before = asksTopology ? await client.FetchTopologyAsync(default, context.Interrupted) : null;
-        var scans = new List<(ScanRecord[] Records, bool IsStale)>();
+        var scans = new List<(ScanRecord[] Records, bool IsStale, RecordDigest Digest)>();
         foreach (var prefix in environment.Prefixes)
             scans.Add(await ScanAsync(client, prefix, consistency, environment, context));
         var reading = new Reading(
-            [.. scans.Select(scan => scan.Records)], scans.Exists(scan => scan.IsStale), before?.ClusterId ?? 0);
+            [.. scans.Select(scan => scan.Records)], scans.Exists(scan => scan.IsStale), before?.ClusterId ?? 0)
+        {
+            Digests = [.. scans.Select(scan => scan.Digest)],
+        };
         if (before is null || !scans.Exists(scan => scan.Records is [])) return reading;
 
         // A restore may have begun or ended between the scans.
@@ -65,16 +69,18 @@ internal static class FirstRead
         }
     }
 
-    private static async Task<(ScanRecord[] Records, bool IsStale)> ScanAsync(
+    private static async Task<(ScanRecord[] Records, bool IsStale, RecordDigest Digest)> ScanAsync(
         KvClient client, byte[] prefix, ReadConsistency consistency, CommandEnvironment environment, CtlContext context)
     {
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords };
         var (records, bytes, achieved) = (new List<ScanRecord>(), 0L, request.Consistency);
+        var digest = RecordDigest.Of([]);
         await foreach (var page in client.ScanAsync(request, context.Interrupted))
         {
             if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
             var selected = environment.Select(prefix, page.Records);
             records.AddRange(selected);
+            digest = digest.With(page.Records);
             bytes += selected.Sum(record => (long)record.Key.Length - prefix.Length + record.Value.Length);
 
             // These records are too many already, and will be refused. A wrong prefix may cover the whole store.
@@ -82,6 +88,6 @@ internal static class FirstRead
         }
 
         if (ReadModeOptions.Warning(request.Consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
-        return ([.. records], achieved == ReadConsistency.Nearest);
+        return ([.. records], achieved == ReadConsistency.Nearest, digest);
     }
 }

@@ -10,8 +10,8 @@ internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 Clu
     /// <summary>Whether a restore may still fill the prefixes that are empty.</summary>
     public bool MayBeRestoring { get; init; }
 
-    /// <summary>Whether these are all records of the prefixes, as a watch has them. A scan leaves some out.</summary>
     public bool IsWatched { get; init; }
 
-    public RecordDigest[]? Digests() => IsWatched ? [.. Records.Select(RecordDigest.Of)] : null;
+    /// <summary>Those of all records of each prefix, also of the ones that become no variables. Null if unknown.</summary>
+    public RecordDigest[]? Digests { get; init; }
 }

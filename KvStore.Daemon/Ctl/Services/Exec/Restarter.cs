@@ -13,14 +13,22 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// Runs a command, and restarts it when its variables have changed. An outage, a refused record or an emptied prefix
 /// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
+/// <param name="wakeup">Is set when <paramref name="locks"/> has news.</param>
 internal sealed class Restarter(
-    ChildCommand command, ValueSupply supply, FollowerGroup watches, ServiceReporter reporter, CtlContext context)
+    ChildCommand command, ValueSupply supply, FollowerGroup watches, LockWaits locks, Wakeup wakeup,
+    ServiceReporter reporter, CtlContext context)
 {
     /// <summary>How often the status gets the copy's new age.</summary>
     private static readonly TimeSpan s_refreshPause = TimeSpan.FromMinutes(1);
 
     /// <summary>No watch tells of the end of a restore, so a start that waits for it asks this often.</summary>
     private static readonly TimeSpan s_restorePause = TimeSpan.FromSeconds(5);
+
+    /// <summary>How often the report gets the time that is left of a trial.</summary>
+    private static readonly TimeSpan s_trialPause = TimeSpan.FromMilliseconds(ServiceReport.IntervalMs);
+
+    /// <summary>A service manager may signal the command together with kvctl, whose handler can run this much later.</summary>
+    private static readonly TimeSpan s_signalDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
     private readonly ValueChoice _choice = supply.Choice;
@@ -40,19 +48,32 @@ internal sealed class Restarter(
             if (exit.IsExpired)
                 Say($"{_name} was killed, because it did not end within {SpokenDuration.Of(stopTimeout)} of SIGTERM");
             watches.ThrowIfFailed();
-            if (!isChanged && (context.Interrupted.IsCancellationRequested || !_choice.OnExit(exit, _clock.Elapsed)))
-                return exit;
+            if (!isChanged && !await ContinuesAfterAsync(exit)) return exit;
             context.Interrupted.ThrowIfCancellationRequested();
 
             // The records may have changed again while the command stopped.
             watches.Refresh();
             await UpdateAsync(context.Interrupted);
-            var pausing = $"with the new values, {_name} {exit}; it gets another attempt";
+            var pausing = $"with the saved values, {_name} {exit}, too; the new ones get their second attempt";
             if (_choice.IsPausing) Say(pausing);
             await FollowAsync(() => _choice.IsPausing, pausing, context.Interrupted);
             context.Interrupted.ThrowIfCancellationRequested();
             watches.ThrowIfFailed();
         }
+    }
+
+    /// <summary>The command has ended by itself, or after a signal. Reports a failure that ends kvctl.</summary>
+    private async Task<bool> ContinuesAfterAsync(ChildExit exit)
+    {
+        if (!exit.IsFailure && _choice.IsFailure(exit))
+            await Task.Delay(s_signalDelay, context.Interrupted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (context.Interrupted.IsCancellationRequested) return false;
+        if (_choice.OnExit(exit, _clock.Elapsed)) return true;
+        if (!_choice.IsFailure(exit)) return false;
+        if (!exit.IsFailure) Say($"{_name} {exit} in its trial, which counts as a failure");
+        Report();
+        await reporter.EndAsync(ServiceState.Exited, _choice.Describe(exit));
+        return false;
     }
 
     private async Task<(ChildExit Exit, bool IsChanged)> RunOnceAsync(TimeSpan stopTimeout)
@@ -65,7 +86,7 @@ internal sealed class Restarter(
         Report();
         var options = new ChildOptions
         {
-            Variables = values.Variables,
+            Variables = [.. values.Variables.UnionBy([(LockWaits.Variable, locks.Name)], variable => variable.Item1)],
             Stop = stop.Token,
             StopTimeout = stopTimeout,
             OnStarted = started.SetResult,
@@ -113,12 +134,13 @@ internal sealed class Restarter(
     {
         while (!cancellation.IsCancellationRequested && !watches.HasEnded)
         {
+            using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation, wakeup.Next());
+            _choice.OnLockWait(locks.IsWaiting, _clock.Elapsed);
             supply.Publish(_clock.Elapsed);
             if (cancellation.IsCancellationRequested) break;
             Report();
             if (!holds()) return true;
             watches.ShowProgress(_problem ?? progress);
-            using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             due.CancelAfter(MsUntilDue());
             if (await watches.AwaitUpdateAsync(due.Token) || _choice.IsStarting) await UpdateAsync(cancellation);
         }
@@ -128,7 +150,7 @@ internal sealed class Restarter(
 
     private int MsUntilDue()
     {
-        var longest = _choice.IsStarting ? s_restorePause : s_refreshPause;
+        var longest = _choice.IsStarting ? s_restorePause : _choice.IsInTrial ? s_trialPause : s_refreshPause;
         TimeSpan?[] times = [longest, _choice.Due - _clock.Elapsed, supply.Fallback?.UntilRetry];
         return (int)Math.Max(0, Math.Ceiling(times.Min().GetValueOrDefault().TotalMilliseconds));
     }
@@ -142,7 +164,11 @@ internal sealed class Restarter(
         {
             var isStale = copies.Any(copy => copy.IsStale || copy.ClusterId != copies[0].ClusterId);
             var records = copies.Select(copy => copy.Records.Values.ToArray());
-            var reading = new Reading([.. records], isStale, copies[0].ClusterId) { IsWatched = true };
+            var reading = new Reading([.. records], isStale, copies[0].ClusterId)
+            {
+                IsWatched = true,
+                Digests = [.. copies.Select(copy => RecordDigest.Of(copy.Records.Values))],
+            };
             if (_choice.IsStarting && !isStale)
             {
                 var isWhole = await FirstRead.ConfirmsEmptyAsync(
@@ -166,12 +192,8 @@ internal sealed class Restarter(
         if (_problem is not null && _problem != before) Say(_problem);
     }
 
-    private void Report()
-    {
-        var (state, digests, reason) = _choice.Standing();
-        digests ??= [.. supply.Environment.Prefixes.Select(_ => RecordDigest.Unknown)];
-        reporter.Report(state, digests, reason, isUnsaved: supply.Fallback?.Problem is not null);
-    }
+    private void Report() =>
+        reporter.Report(_choice.Standing(_clock.Elapsed) with { IsUnsaved = supply.Fallback?.Problem is not null });
 
     private void Say(string progress)
     {

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
@@ -12,10 +13,10 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// <param name="jitter">All hosts restart together, and should not repeat that after a failure.</param>
 internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 {
-    private const int Attempts = 3;
+    private const int Attempts = 2;
     private const int MaxNamedKeys = 10;
-    private const int ShortestPauseMs = 1_000;
-    private const int LongestPauseMs = 3_000;
+    private const int ShortestPauseMs = 3_000;
+    private const int LongestPauseMs = 10_000;
     private const int FirstRewritePauseSeconds = 5;
     private const int LongestRewritePauseSeconds = 600;
 
@@ -27,6 +28,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>The last failure with the latest variables, or null.</summary>
     private Failure? _failure;
 
+    /// <summary>The last values with which this command line has passed a trial, or null.</summary>
+    private ValueSet? _passed;
+
     public ValueSet? Saved { get; private set; }
 
     /// <summary>What the command should run with. Null if it cannot start.</summary>
@@ -34,14 +38,16 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     /// <summary>Why some or all wanted values are the saved ones, or null.</summary>
     public string? Reason => _state.UsesCopy
-        ? $"with the new values, the program {_failure!.Exit}; changed: {_failure.Changed}"
+        ? $"with the new values, the program {_failure!.Exit}; changed: {_failure.Changed}{Outlook}"
         : _offer.CopyReason;
 
     /// <inheritdoc cref="EmptyPrefixes.IsStarting"/>
     public bool IsStarting => _empty.IsStarting;
 
-    /// <summary>Whether the command must wait for its next attempt.</summary>
-    public bool IsPausing => _state.Latest == ValueVerdict.Paused;
+    /// <summary>Whether the command has ended with the saved values, too, and must wait for its second attempt.</summary>
+    public bool IsPausing => _state is { Latest: ValueVerdict.Paused, IsStopping: true } && RunsWith(Saved);
+
+    public bool IsInTrial => _state.Run == RunPhase.Trial;
 
     /// <summary>When <see cref="Advance"/> has work, or null.</summary>
     public TimeSpan? Due => TrialEnd is null || NextAttempt < TrialEnd ? NextAttempt : TrialEnd;
@@ -52,27 +58,32 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     private ValueSet? Latest => _offer.Values;
 
-    private TimeSpan? TrialEnd => _state.Run == RunPhase.Trial ? _run!.TrialEnd : null;
+    private TimeSpan? TrialEnd => _state.Run is RunPhase.Trial or RunPhase.AwaitingLock ? _run!.TrialEnd : null;
+
+    private string Outlook => _state.Latest == ValueVerdict.Paused ? "; a second attempt follows" : "";
 
     private TimeSpan? NextAttempt =>
         _state.Latest is ValueVerdict.Paused or ValueVerdict.Rewritten ? _failure!.NextAttempt : null;
 
-    /// <summary>Returns what the service reports, and the digests of the records that it is about, if known.</summary>
-    public (ServiceState State, RecordDigest[]? Digests, string Reason) Standing()
+    /// <summary>Returns what the service reports.</summary>
+    public ServiceStanding Standing(TimeSpan now)
     {
-        if (_offer.Refusal is { } refusal) return (ServiceState.Rejected, refusal.Digests, refusal.Reason);
-        if (Latest is null) return (ServiceState.Behind, null, "it uses its fallback copy");
-        var (digests, kept) = (Latest.Digests, Latest.KeptPrefix);
-        var failure = _failure is null ? "" : $"{_failure.Exit.Brief}; changed: {_failure.Changed}";
+        if (_offer.Refusal is { } refusal) return new(ServiceState.Rejected, refusal.Digests, refusal.Reason);
+        if (Latest is null) return new(ServiceState.Behind, null, "it uses its fallback copy");
+        var (state, reason) = StateOf(Latest, now);
+        var marks = state != ServiceState.Current ? (_failure is null ? ServiceMarks.None : ServiceMarks.HasFailed)
+            : _state.Run == RunPhase.Standby ? ServiceMarks.IsStandby : ServiceMarks.None;
+        return new(state, Latest.Digests, reason) { Marks = marks };
+    }
 
-        // The end of a restore may still drop a kept prefix, which gives the same records another attempt.
-        if (_state.Latest == ValueVerdict.Rejected && (kept is null || !IsStarting))
-            return (ServiceState.Rejected, digests, failure);
-        if (kept is not null) return (ServiceState.Behind, digests, $"no key is left under '{kept}'");
-        if (!_state.HasPassed || !RunsWith(Latest)) return (ServiceState.Trial, digests, failure);
-        if (_state.Run == RunPhase.StoppingAfterTrial) return (ServiceState.Trial, digests, "it is stopping");
-        if (digests is null) return (ServiceState.Behind, null, "it has no watch yet");
-        return (ServiceState.Current, digests, "");
+    /// <summary>
+    /// Whether an end of the command is a failure. A clean one is only if it ends the trial of a command line that has
+    /// passed one with other values. Any other command may be a job, which must not be repeated.
+    /// </summary>
+    public bool IsFailure(ChildExit exit)
+    {
+        var isChanged = _failure is not null || (_passed is not null && !RunsWith(_passed));
+        return exit.IsFailure || (isChanged && !_state.HasPassed && !exit.FollowsSignal);
     }
 
     /// <summary>Describes the failure that ends kvctl. It names a change only if that was still in its trial.</summary>
@@ -80,7 +91,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         ? exit.Brief
         : $"{exit.Brief}; changed: {_run.Values.NamesChangedSince(_run.Before)}";
 
-    public void OnLoaded(ValueSet saved) => Saved = saved;
+    /// <param name="isProven">Whether this command line has passed a trial with them.</param>
+    public void OnLoaded(ValueSet saved, bool isProven = false) => (Saved, _passed) = (saved, isProven ? saved : null);
 
     /// <summary>The cluster has answered. <see cref="OnValues"/> or <see cref="OnRefused"/> follows.</summary>
     /// <returns>Its records, with the old ones for each emptied prefix that keeps them.</returns>
@@ -138,6 +150,17 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         Apply(ValueEvent.Running);
     }
 
+    /// <summary>Says whether the command waits for a lock. That time is no part of its trial.</summary>
+    public void OnLockWait(bool waits, TimeSpan now)
+    {
+        var before = _state;
+        Apply(waits ? ValueEvent.LockWait : ValueEvent.LockWaitOver);
+        if (_state == before) return;
+        _run = waits
+            ? _run! with { TrialLeft = _run.TrialEnd - now, TrialEnd = now + trial }
+            : _run! with { TrialEnd = now + _run.TrialLeft };
+    }
+
     /// <summary>The command has ended, or is told to. The time that this takes is no part of its trial.</summary>
     public void OnStopping() => Apply(ValueEvent.Stop);
 
@@ -146,6 +169,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     {
         if (now >= TrialEnd) Apply(ValueEvent.TrialOver);
         if (now >= NextAttempt) Apply(ValueEvent.PauseOver);
+        if (_state.Run != RunPhase.Passed) return;
+        _passed = _run!.Values;
+        if (RunsWith(Latest)) _failure = null;
     }
 
     /// <summary>Returns the values to save now. Other records with the running variables need no new trial.</summary>
@@ -161,13 +187,44 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <returns>Whether to start it again.</returns>
     public bool OnExit(ChildExit exit, TimeSpan now)
     {
-        if (!exit.IsFailure || _state.HasPassed || Saved is null || RunsWith(Saved)) return false;
-        if (!RunsWith(Latest)) return true;
+        Apply(ValueEvent.Stop);
+        if (IsPausing && (exit.IsFailure || !exit.FollowsSignal)) return true;
+        if (_state.HasPassed || !IsFailure(exit)) return false;
+        var hasOthers = Saved is not null && !RunsWith(Saved);
+        if (!RunsWith(Latest)) return hasOthers;
         var count = (_failure?.Count ?? 0) + 1;
-        _failure = new Failure(count, exit, Latest!, _run!.Values.NamesChangedSince(Saved), now + PauseAfter(count));
-        Apply(count < Attempts ? ValueEvent.Failure : ValueEvent.LastFailure);
-        return true;
+        var changed = hasOthers ? _run!.Values.NamesChangedSince(Saved!) : "";
+        _failure = new Failure(count, exit, Latest!, changed, now + PauseAfter(count));
+        if (hasOthers) Apply(count < Attempts ? ValueEvent.Failure : ValueEvent.LastFailure);
+        return hasOthers;
     }
+
+    private (ServiceState State, string Reason) StateOf(ValueSet latest, TimeSpan now)
+    {
+        var failure = _failure is { Changed.Length: > 0 }
+            ? $"{_failure.Exit.Brief}; changed: {_failure.Changed}{Outlook}"
+            : _failure?.Exit.Brief;
+
+        // The end of a restore may still drop a kept prefix, which gives the same records another attempt.
+        if (_state.Latest == ValueVerdict.Rejected && (latest.KeptPrefix is null || !IsStarting))
+            return (ServiceState.Rejected, failure!);
+        if (latest.KeptPrefix is { } kept) return (ServiceState.Behind, kept);
+        if (!RunsWith(latest)) return (ServiceState.Trial, failure ?? "");
+        return _state.Run switch
+        {
+            RunPhase.Passed or RunPhase.Standby when !latest.IsWatched => (ServiceState.Behind, "it has no watch yet"),
+            RunPhase.Passed => (ServiceState.Current, ""),
+            RunPhase.Standby => (ServiceState.Current, "standby: it waits for a lock"),
+            RunPhase.StoppingAfterTrial => (ServiceState.Trial, "it is stopping"),
+            RunPhase.AwaitingLock => (ServiceState.Trial, failure ?? "it waits for a lock"),
+            RunPhase.Trial => (ServiceState.Trial, failure ?? $"its trial ends within {Rounded(_run!.TrialEnd - now)}"),
+            _ => (ServiceState.Trial, failure ?? ""),
+        };
+    }
+
+    /// <summary>Rounds up to the interval of reports, because each new text causes a report.</summary>
+    private static string Rounded(TimeSpan time) => SpokenDuration.Of(TimeSpan.FromMilliseconds(
+        Math.Max(1, Math.Ceiling(time.TotalMilliseconds / ServiceReport.IntervalMs)) * ServiceReport.IntervalMs));
 
     /// <summary>Each attempt with rejected values stops the command, and a job may rewrite a key every second.</summary>
     private TimeSpan PauseAfter(int failures) => failures < Attempts
@@ -189,7 +246,10 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         (RecordDigest[]? Digests, string Reason)? Refusal = null);
 
     /// <param name="Before">The values of the previous run.</param>
-    private sealed record Run(ValueSet Values, ValueSet? Before, TimeSpan TrialEnd = default, bool HasSaved = false);
+    /// <param name="TrialLeft">What was left of the trial when the last wait for a lock began.</param>
+    private sealed record Run(
+        ValueSet Values, ValueSet? Before, TimeSpan TrialEnd = default, TimeSpan TrialLeft = default,
+        bool HasSaved = false);
 
     /// <param name="Count">How often the command has failed with these variables.</param>
     /// <param name="Changed">The names of those that differ from the saved ones.</param>

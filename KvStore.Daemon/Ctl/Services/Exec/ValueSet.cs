@@ -13,8 +13,11 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 internal sealed record ValueSet(
     ScanRecord[][] Records, IReadOnlyList<(string Name, string Value)> Variables, bool IsStale = false)
 {
-    /// <summary>A prefix that is empty in the cluster, and has its old records here. Null if there is none.</summary>
+    /// <summary>Names a prefix that is empty in the cluster and has its old records here, and the remedy. Or null.</summary>
     public string? KeptPrefix { get; init; }
+
+    /// <summary>Whether they come from the watches, which will bring each later change.</summary>
+    public bool IsWatched { get; init; }
 
     /// <summary>Those of the reading that the values come from, if it has some.</summary>
     public RecordDigest[]? Digests { get; init; }

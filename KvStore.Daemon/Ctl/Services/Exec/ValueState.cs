@@ -8,6 +8,12 @@ internal enum RunPhase
 
     Trial,
 
+    /// <summary>It waits for a lock, so the clock of its trial is stopped.</summary>
+    AwaitingLock,
+
+    /// <summary>It has waited for a lock for as long as a trial lasts.</summary>
+    Standby,
+
     /// <summary>It has passed its trial.</summary>
     Passed,
 
@@ -22,7 +28,7 @@ internal enum ValueVerdict
 {
     Wanted,
 
-    /// <summary>The command has failed with them, and waits for its next attempt.</summary>
+    /// <summary>The command has failed once with them. The saved values replace them until the second attempt.</summary>
     Paused,
 
     /// <summary>The saved values replace them.</summary>
@@ -36,6 +42,8 @@ internal enum ValueEvent
 {
     Start,
     Running,
+    LockWait,
+    LockWaitOver,
     TrialOver,
     Stop,
     NewVariables,
@@ -50,13 +58,18 @@ internal readonly record struct ValueState(RunPhase Run, ValueVerdict Latest)
 {
     public bool HasPassed => Run is RunPhase.Passed or RunPhase.StoppingAfterTrial;
 
-    public bool UsesCopy => Latest is ValueVerdict.Rejected or ValueVerdict.Rewritten;
+    public bool UsesCopy => Latest != ValueVerdict.Wanted;
+
+    public bool IsStopping => Run is RunPhase.Stopping or RunPhase.StoppingAfterTrial;
 
     /// <summary>An event without a row changes nothing.</summary>
     public ValueState After(ValueEvent input) => (input, Run, Latest) switch
     {
         (ValueEvent.Start, _, _) => To(RunPhase.Starting),
         (ValueEvent.Running, RunPhase.Starting, _) => To(RunPhase.Trial),
+        (ValueEvent.LockWait, RunPhase.Trial, _) => To(RunPhase.AwaitingLock),
+        (ValueEvent.LockWaitOver, RunPhase.AwaitingLock or RunPhase.Standby, _) => To(RunPhase.Trial),
+        (ValueEvent.TrialOver, RunPhase.AwaitingLock, _) => To(RunPhase.Standby),
         (ValueEvent.TrialOver, RunPhase.Trial, _) => To(RunPhase.Passed),
         (ValueEvent.Stop, _, _) => To(HasPassed ? RunPhase.StoppingAfterTrial : RunPhase.Stopping),
 

@@ -28,7 +28,8 @@ internal sealed class ValueSupply(
             try
             {
                 var records = Selected(copy.Records);
-                choice.OnLoaded(new ValueSet(records, await environment.OfAsync(records, cancellation)));
+                var variables = await environment.OfAsync(records, cancellation);
+                choice.OnLoaded(new ValueSet(records, variables), file.IsProvenByCommand);
             }
             catch (KvException refusal)
             {
@@ -60,28 +61,38 @@ internal sealed class ValueSupply(
         if (!reading.IsStale) file?.OnAccepted(reading.ClusterId);
         var (found, wasStarting) = (Selected(reading.Records), choice.IsStarting);
         var records = choice.OnReading(reading with { Records = found });
-        string? kept = null, reason = null;
+        string? kept = null, note = null, reason = null;
         for (var place = found.Length - 1; place >= 0; place--)
         {
             if (found[place] is not [] || choice.Wanted?.Records[place] is not [_, ..]) continue;
             var prefix = ServiceStatus.Text(environment.Prefixes[place]);
-            if (records[place] is not []) kept = prefix;
-            else if (wasStarting) warn($"no key is left under '{prefix}', so this start drops its old variables");
-            if (records[place] is [] || records[place] != choice.Saved?.Records[place]) continue;
-            var remedy = found.Take(place).Any(part => part is not []) ? "" : "delete the fallback file and ";
-            reason = $"no key is left under '{prefix}'; if that is intended, {remedy}restart";
+            if (records[place] is [])
+            {
+                if (wasStarting) warn($"no key is left under '{prefix}', so this start drops its old variables");
+                continue;
+            }
+
+            var needsFile = file is not null && found.Take(place).All(part => part is []);
+            var remedy = needsFile ? "delete the fallback file and restart" : "restart";
+            (kept, note) = (prefix, $"no key is left under '{prefix}'; if that is intended, {remedy} the service");
+            if (records[place] == choice.Saved?.Records[place]) reason = note;
         }
 
         try
         {
             var variables = await environment.OfAsync(records, cancellation);
-            var values = new ValueSet(records, variables, reading.IsStale);
-            choice.OnValues(values with { KeptPrefix = kept, Digests = reading.Digests() }, reason);
+            var values = new ValueSet(records, variables, reading.IsStale)
+            {
+                KeptPrefix = note,
+                Digests = reading.Digests,
+                IsWatched = reading.IsWatched,
+            };
+            choice.OnValues(values, reason);
             return kept;
         }
         catch (KvException)
         {
-            choice.OnRefused(records, reading.Digests());
+            choice.OnRefused(records, reading.Digests);
             throw;
         }
     }

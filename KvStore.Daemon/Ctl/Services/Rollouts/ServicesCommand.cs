@@ -21,24 +21,30 @@ internal sealed class ServicesCommand : CtlCommand
         Parameters.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
     private readonly Option<bool> _ignoreLost =
         Parameters.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
+    private readonly Option<string[]> _names =
+        Parameters.Repeated("--service", "NAME", "judge and count only this unit, or this program outside a unit");
 
     public ServicesCommand()
         : base("services", "show whether services run the current values", "kvctl services {shop}/env/ --wait 1m")
     {
         Arguments.Add(_prefix);
-        AddOptions(_wait, _min, _ignoreLost);
+        AddOptions(_wait, _min, _names, _ignoreLost);
     }
 
     public override string Details =>
         "The exit status is 0 if each service runs the current values and has passed its trial with them, and otherwise "
-        + "10. A wait ends early if a service rejects them. 'exec --restart-on-change', 'watch -- CMD' and the .NET "
+        + "10. A wait ends early if a service fails with them. 'exec --restart-on-change', 'watch -- CMD' and the .NET "
         + "configuration provider report their states. Only --min notices a service that has never reported.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var prefix = ValueSource.Text(parse.GetValue(_prefix) ?? "", false);
         if (prefix.Length > 0) Require.Key(prefix, Outcome.None);
-        var goal = new RolloutGoal(prefix, (int)(parse.GetValue(_min) ?? 1), parse.GetValue(_ignoreLost));
+        var goal = new RolloutGoal(prefix, (int?)parse.GetValue(_min), parse.GetValue(_ignoreLost))
+        {
+            Names = parse.GetValue(_names) ?? [],
+        };
+        if (goal.Names.Contains("")) throw new UsageException("--service is empty: give a name from the column SERVICE");
         var wait = parse.GetValue(_wait) ?? TimeSpan.Zero;
         var began = Stopwatch.GetTimestamp();
         using var status = new ServiceStatus(context);

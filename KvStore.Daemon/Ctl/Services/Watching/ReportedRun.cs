@@ -14,11 +14,12 @@ internal static class ReportedRun
     public static async Task<int> RunAsync(
         IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ServiceReporter, Task<int>> run)
     {
-        // The arguments may be secrets, also where a user has quoted them together with the program.
-        var word = context.Settings.Child!.Words[0];
-        var program = Path.GetFileName(File.Exists(word) ? word : word.Split(' ', '=')[0]);
+        var words = context.Settings.Child!.Words;
+        var inner = Innermost(words);
         var reporter = new ServiceReporter(
-            stop => context.Until(stop).ConnectToAllAsync(), RawArguments.Printable(program), sources);
+            stop => context.Until(stop).ConnectToAllAsync(), ProgramOf(inner[0]), sources,
+            inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
+        context.Warn(reporter.Problem);
         try
         {
             var code = await run(reporter);
@@ -32,6 +33,16 @@ internal static class ReportedRun
             throw;
         }
     }
+
+    /// <summary>Skips each `kvctl ... --`, as of a lock or a registration.</summary>
+    private static IReadOnlyList<string> Innermost(IReadOnlyList<string> words) =>
+        ProgramOf(words[0]) == "kvctl" && words.SkipWhile(word => word != "--").ToList() is [_, _, ..] rest
+            ? Innermost(rest[1..])
+            : words;
+
+    /// <summary>The arguments may be secrets, also where a user has quoted them together with the program.</summary>
+    private static string ProgramOf(string word) =>
+        RawArguments.Printable(Path.GetFileName(File.Exists(word) ? word : word.Split(' ', '=')[0]));
 
     /// <summary>An error of the program `age` may contain a secret, so messages stay on the host.</summary>
     private static string ReasonOf(Exception failure) => failure switch

@@ -88,7 +88,7 @@ internal sealed class ServicesCommandTests
     public Task A_cluster_that_never_answers_does_not_keep_a_service_from_ending()
     {
         var reporter = new ServiceReporter(_ => new TaskCompletionSource<KvClient>().Task, "shop", [Reports.Source("a/")]);
-        reporter.Report(ServiceState.Current, [RecordDigest.Unknown]);
+        reporter.Report(new(ServiceState.Current, Digests: null));
         return Should.NotThrowAsync(reporter.EndAsync(ServiceState.Exited).WaitAsync(Eventually.Deadline));
     }
 }

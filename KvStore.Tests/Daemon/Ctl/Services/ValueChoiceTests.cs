@@ -7,7 +7,10 @@ namespace KvStore.Tests.Daemon.Ctl.Services;
 
 internal sealed class ValueChoiceTests
 {
-    /// <summary>A letter is a version from the cluster, which is stale with a ?. A ! marks a start with the copy.</summary>
+    /// <summary>
+    /// A letter is a version from the cluster, which is stale with a ?. A ! marks a start with the copy, and a + a copy
+    /// that the same command line has proven.
+    /// </summary>
     [TestCase(null, "a start pass pass", "run a, save a")]
     [TestCase(null, "a start crash", "run a, exit")]
     [TestCase(null, "a? start pass", "run a")]
@@ -15,19 +18,32 @@ internal sealed class ValueChoiceTests
     [TestCase(null, "a start pass a", "run a, save a")]
     [TestCase(null, "a start pass b reject start pass", "run a, save a, run a!")]
     [TestCase("a", "a start crash", "run a, exit")]
-    [TestCase("a", "b start crash start crash start crash start crash", "run b, run b, run b, run a!, exit")]
-    [TestCase("a", "b start crash start pass", "run b, run b, save b")]
+    [TestCase("a", "b start crash start pause start crash start crash", "run b, run a!, run b, run a!, exit")]
+    [TestCase("a", "b start crash start crash start crash start crash", "run b, run a!, run b, run a!, exit")]
+    [TestCase("a", "b start crash start pass done start pass", "run b, run a!, run b, save b")]
+    [TestCase("a", "b start crash start pass pause start pass", "run b, run a!, run b, save b")]
     [TestCase("a", "b reject start pass b none b start", "run a!, run a!")]
     [TestCase("a", "b reject start c start pass", "run a!, run c, save c")]
     [TestCase("a", "b reject start a b start", "run a!, run b")]
-    [TestCase("a", "b start crash start crash c start crash start", "run b, run b, run c, run c")]
+    [TestCase("a", "b start crash c start crash pause start", "run b, run c, run c")]
     [TestCase("a", "b start c crash start", "run b, run c")]
     [TestCase("a", "b start c pass", "run b")]
     [TestCase("a", "b start pass crash", "run b, save b, exit")]
     [TestCase("a", "b? start pass crash", "run b, exit")]
-    [TestCase("a", "b? start killed start", "run b, run b")]
+    [TestCase("a", "b? start killed start", "run b, run a!")]
     [TestCase("a", "b start done", "run b, exit")]
     [TestCase("a", "b start terminated", "run b, exit")]
+    [TestCase("a+", "b start done start pause start done start", "run b, run a!, run b, run a!")]
+    [TestCase("a+", "b start terminated start", "run b, run a!")]
+    [TestCase("a+", "b start signalled", "run b, exit")]
+    [TestCase("a+", "a start done", "run a, exit")]
+    [TestCase("a+", "b start pass done", "run b, save b, exit")]
+    [TestCase(null, "a start pass b start done start", "run a, save a, run b, run a!")]
+    [TestCase(null, "a start b start done", "run a, run b, exit")]
+    [TestCase("a", "b start wait pass pass", "run b")]
+    [TestCase("a", "b start wait pass lock crash start", "run b, run a!")]
+    [TestCase("a", "b start wait pass lock pass", "run b, save b")]
+    [TestCase("a", "b start pass wait crash", "run b, save b, exit")]
     [TestCase("a", "b none start", "run b")]
     [TestCase("a", "none start crash", "run a!, exit")]
     [TestCase("a", "none start pass b start", "run a!, run b")]
@@ -35,12 +51,14 @@ internal sealed class ValueChoiceTests
     public void Inputs_lead_to_work(string? saved, string inputs, string expected)
     {
         var choice = new ValueChoice(TimeSpan.Zero, new Random(1));
-        if (saved is not null) choice.OnLoaded(ValuesOf(saved));
+        if (saved is not null) choice.OnLoaded(ValuesOf(saved), isProven: saved.EndsWith('+'));
         var work = new List<string>();
         foreach (var input in inputs.Split(' '))
         {
             if (input == "start") work.Add($"run {Start(choice)}{(choice.Reason is null ? "" : "!")}");
             else if (input == "pass") choice.Advance(TimeSpan.Zero);
+            else if (input == "pause") choice.Advance(TimeSpan.MaxValue);
+            else if (input is "wait" or "lock") choice.OnLockWait(input == "wait", TimeSpan.Zero);
             else if (input == "reject") Reject(choice);
             else if (input == "none") choice.OnNoValues("outage");
             else if (ExitOf(input) is not { } exit) Offer(choice, ValuesOf(input));
@@ -49,6 +67,30 @@ internal sealed class ValueChoiceTests
         }
 
         string.Join(", ", work).ShouldBe(expected);
+    }
+
+    [Test]
+    public void The_clock_of_a_trial_stops_while_the_command_waits_for_a_lock()
+    {
+        var choice = new ValueChoice(TimeSpan.FromMinutes(1), new Random(1));
+        Offer(choice, ValuesOf("a") with { IsWatched = true });
+        _ = Start(choice);
+        At(4, waits: false).ShouldBe("Trial None: its trial ends within 60 s");
+        At(10, waits: true).ShouldBe("Trial None: it waits for a lock");
+        At(70, waits: true).ShouldBe("Current IsStandby: standby: it waits for a lock");
+        At(500, waits: false).ShouldBe("Trial None: its trial ends within 50 s");
+        choice.TakeSave().ShouldBeNull();
+        At(550, waits: false).ShouldBe("Current None: ");
+        choice.TakeSave().ShouldNotBeNull();
+
+        string At(int seconds, bool waits)
+        {
+            var now = TimeSpan.FromSeconds(seconds);
+            choice.OnLockWait(waits, now);
+            choice.Advance(now);
+            var standing = choice.Standing(now);
+            return $"{standing.State} {standing.Marks}: {standing.Reason}";
+        }
     }
 
     private static string Start(ValueChoice choice)
@@ -61,8 +103,9 @@ internal sealed class ValueChoiceTests
 
     private static void Reject(ValueChoice choice)
     {
-        for (var attempt = 0; attempt < 3; attempt++)
+        for (var attempt = 0; attempt < 2; attempt++)
         {
+            if (attempt > 0) choice.Advance(TimeSpan.MaxValue);
             _ = Start(choice);
             choice.OnExit(new ChildExit(3), TimeSpan.Zero).ShouldBeTrue();
         }
@@ -80,6 +123,7 @@ internal sealed class ValueChoiceTests
     {
         "done" => new ChildExit(0),
         "crash" => new ChildExit(3),
+        "signalled" => new ChildExit(0) { FollowsSignal = true },
         "killed" => ChildExit.Killed,
         "terminated" => ChildExit.OfWaitStatus(ProcessSyscalls.SigTerm),
         _ => null,

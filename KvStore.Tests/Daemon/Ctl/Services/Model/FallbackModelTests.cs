@@ -16,5 +16,6 @@ internal sealed class FallbackModelTests
         },
         "healthy starts", "starts in an outage", "starts in a restore", "starts without an override", "kept prefixes",
         "second attempts", "rejections", "attempts after a rewrite", "repeated saves", "jobs beside a proven file",
-        "jobs in an outage", "sure refusals", "other refusals", "new clusters", "Current", "Rejected", "Behind");
+        "jobs in an outage", "sure refusals", "other refusals", "new clusters", "Current", "Rejected", "Behind",
+        "overrides that are empty again");
 }

@@ -84,8 +84,14 @@ internal sealed class FallbackRun(ServiceWorld world)
         if (!world.IsUp || !world.Records.Remove(key)) return;
         Update();
         if (!isSettled || world.HasKeys(key.Split('/')[0])) return;
+        if (_service!.FollowsCluster)
+        {
+            world.Count("overrides that are empty again");
+            return;
+        }
+
         world.Count("kept prefixes");
-        _service!.HasPassedTrial.ShouldBeTrue("an emptied prefix stops nothing");
+        _service.HasPassedTrial.ShouldBeTrue("an emptied prefix stops nothing");
     }
 
     private void ToggleRefusedKey()

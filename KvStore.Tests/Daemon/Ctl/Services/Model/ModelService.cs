@@ -13,7 +13,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     private bool _isStopping;
     private bool _hasWatch;
 
-    /// <summary>Whether the first current read has accepted an empty host/ that is still so. Null before.</summary>
+    /// <summary>Whether the first current read has accepted an empty host/. Null before.</summary>
     private bool? _lacksOverrides;
 
     /// <summary>The failures with the present values of the cluster. Null if a kept prefix hides which count.</summary>
@@ -22,6 +22,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     private string? _values;
     private string[] _changedKeys = [];
     private bool _isRewritten;
+    private bool _hasCopyFailed;
 
     /// <summary>The digests of the cluster's records, if the service has reported those as rejected.</summary>
     private RecordDigest[]? _rejected;
@@ -40,15 +41,15 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     public void OnUpdate()
     {
         _hasWatch |= world.IsUp;
-        if (world is { IsUp: true, IsRestoring: false }) _lacksOverrides ??= world.HasKeys("env/");
-        if (_lacksOverrides is not null && world.HasKeys("host/")) _lacksOverrides = false;
+        if (world is { IsUp: true, IsRestoring: false })
+            _lacksOverrides ??= world.HasKeys("env/") && !world.HasKeys("host/");
         if (!FollowsCluster) (_failures, _values) = (null, null);
         else if (_values is not null && _values != world.Values) (_failures, _isRewritten) = (0, false);
         if (FollowsCluster) _values = world.Values;
         if (_hasWatch) world.Offer(supply);
     }
 
-    public void OnWrite(string key) => _isRewritten |= _failures >= 3 && _changedKeys.Contains(key);
+    public void OnWrite(string key) => _isRewritten |= _failures >= 2 && _changedKeys.Contains(key);
 
     /// <summary>Lets kvctl act. A stop lasts until the next call.</summary>
     public void Step()
@@ -58,7 +59,8 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         if (Running is null && !_choice.IsPausing) Start();
         if (Running is null)
         {
-            (world.Now - _failedAt).ShouldBeLessThan(TimeSpan.FromSeconds(3), "a pause");
+            (world.Now - _failedAt).ShouldBeLessThan(TimeSpan.FromSeconds(10), "a pause");
+            _hasCopyFailed.ShouldBeTrue("the program returns to its copy at once");
         }
         else if (Running != ServiceWorld.TextOf(_choice.Wanted!.Variables))
         {
@@ -66,7 +68,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
             _choice.OnStopping();
             Publish();
         }
-        else if (_failures is { } failures && (failures < 3 || (_isRewritten && HasWaitedFor(failures))))
+        else if (_failures is { } failures && IsAttemptDue(failures))
         {
             Running.ShouldBe(world.Values, $"after {failures} failures");
         }
@@ -77,20 +79,33 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     {
         if (Running is null || _isStopping) return true;
         var hasOthers = _choice.Saved is { } saved && ServiceWorld.TextOf(saved.Variables) != Running;
+        var awaitsAttempt = _choice.Reason?.EndsWith("a second attempt follows", StringComparison.Ordinal) == true;
+        var hadPassed = HasPassedTrial;
         _choice.OnStopping();
-        _choice.Standing().State.ShouldNotBe(ServiceState.Current);
+        _choice.Standing(world.Now).State.ShouldNotBe(ServiceState.Current);
         var continues = _choice.OnExit(new ChildExit(1), world.Now);
-        continues.ShouldBe(hasOthers && !HasPassedTrial);
-        (_failures, _failedAt, _isRewritten) = (_failures + 1, world.Now, false);
-        var old = _choice.Saved?.Records.SelectMany(part => part).Select(record => (record.KeyText, record.ValueText));
-        _changedKeys = [.. world.Records.Keys.Where(key => old?.Contains((key, world.Records[key].ValueText)) != true)];
-        if (_failures == 3) world.Count("rejections");
+        continues.ShouldBe(awaitsAttempt || (hasOthers && !hadPassed));
+        _hasCopyFailed = !hasOthers;
+        if (hasOthers) CountFailure();
         End();
         if (continues) Step();
         return continues;
     }
 
-    private bool HasWaitedFor(int failures) => world.Now - _failedAt >= TimeSpan.FromSeconds(5 << (failures - 3));
+    private void CountFailure()
+    {
+        (_failures, _failedAt, _isRewritten) = (_failures + 1, world.Now, false);
+        var old = _choice.Saved?.Records.SelectMany(part => part).Select(record => (record.KeyText, record.ValueText));
+        _changedKeys = [.. world.Records.Keys.Where(key => old?.Contains((key, world.Records[key].ValueText)) != true)];
+        if (_failures == 2) world.Count("rejections");
+    }
+
+    private bool IsAttemptDue(int failures) => failures switch
+    {
+        0 => true,
+        1 => world.Now - _failedAt >= TimeSpan.FromSeconds(10),
+        _ => _isRewritten && world.Now - _failedAt >= TimeSpan.FromSeconds(5 << (failures - 2)),
+    };
 
     private void End()
     {
@@ -105,22 +120,22 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         (Running, _startedAt) = (values, world.Now);
         _choice.OnRunning(world.Now);
         if (_failures is not (int failures and > 0) || values != world.Values) return;
-        world.Count(failures < 3 ? "second attempts" : "attempts after a rewrite");
-        (world.Now - _failedAt).ShouldBeGreaterThanOrEqualTo(TimeSpan.FromSeconds(1), "a pause");
-        if (failures >= 3) (_isRewritten && HasWaitedFor(failures)).ShouldBeTrue("rejected values need a rewrite");
+        world.Count(failures < 2 ? "second attempts" : "attempts after a rewrite");
+        (world.Now - _failedAt).ShouldBeGreaterThanOrEqualTo(TimeSpan.FromSeconds(3), "a pause");
+        if (failures >= 2) IsAttemptDue(failures).ShouldBeTrue("rejected values need a rewrite");
     }
 
     private void Publish()
     {
         world.Publish(supply);
-        var (state, digests, _) = _choice.Standing();
+        var (state, digests, _) = _choice.Standing(world.Now);
         world.Count($"{state}");
         digests.ShouldBe(_hasWatch ? [.. world.Reading.Records.Select(RecordDigest.Of)] : null);
         var isCurrent = HasPassedTrial && Running == world.Values;
         if (!_hasWatch) state.ShouldBe(ServiceState.Behind);
         if (state == ServiceState.Current) isCurrent.ShouldBeTrue("the report says current");
         if (isCurrent && FollowsCluster) state.ShouldBe(ServiceState.Current);
-        if (_failures is { } failures) (state == ServiceState.Rejected).ShouldBe(failures >= 3 && !_isRewritten);
+        if (_failures is { } failures) (state == ServiceState.Rejected).ShouldBe(failures >= 2 && !_isRewritten);
         if (_rejected?.SequenceEqual(digests!) == true) state.ShouldBe(ServiceState.Rejected, "a rejection is final");
         _rejected = state == ServiceState.Rejected ? digests : null;
     }

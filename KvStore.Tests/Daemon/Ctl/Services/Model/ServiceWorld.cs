@@ -5,6 +5,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Model;
 
@@ -48,15 +49,17 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
     public string Values => TextOf(Records.Values.GroupBy(record => record.KeyText.Split('/')[1])
         .Select(name => (name.Key, name.Last().ValueText)));
 
-    public Reading Reading => new(
-        [.. s_prefixes.Select(prefix => Records.Values.Where(record => record.Key.Span.StartsWith(prefix)).ToArray())],
-        IsStale: !IsUp, ClusterId)
+    public Reading Reading => new(Parts, IsStale: !IsUp, ClusterId)
     {
         MayBeRestoring = IsRestoring,
         IsWatched = true,
+        Digests = [.. Parts.Select(RecordDigest.Of)],
     };
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+    private ScanRecord[][] Parts =>
+        [.. s_prefixes.Select(prefix => Records.Values.Where(record => record.Key.Span.StartsWith(prefix)).ToArray())];
 
     public static string TextOf(IEnumerable<(string Name, string Value)> variables) =>
         string.Join(' ', variables.Select(each => $"{each.Name}={each.Value}").Order(StringComparer.Ordinal));
@@ -80,6 +83,7 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
         var file = new FallbackFile(FilePath, options, s_prefixes, _ => { })
         {
             SavesUntried = isJob,
+            Command = ["shop"u8.ToArray()],
             Clock = this,
             AskAgain = (id, _) => Task.FromResult(id == ClusterId ? ClusterAnswer.Refused : ClusterAnswer.WrongCluster),
         };

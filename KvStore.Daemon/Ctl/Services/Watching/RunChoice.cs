@@ -1,0 +1,106 @@
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Ctl.Services.Watching;
+
+/// <summary>
+/// Decides when the command of a watch runs: until it has succeeded with the latest records. It has no I/O, and gets
+/// the time handed in.
+/// </summary>
+internal sealed class RunChoice
+{
+    private const int FailuresToReject = 3;
+
+    private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
+
+    /// <summary>A run that holds back a change for this long is stalled.</summary>
+    private static readonly TimeSpan s_stallTime = TimeSpan.FromMinutes(1);
+
+    private Copy? _latest;
+
+    /// <summary>The records of the present run, or of the last one.</summary>
+    private Copy? _tried;
+
+    /// <summary>Whether keys or values of <see cref="_latest"/> differ from those of <see cref="_tried"/>.</summary>
+    private bool _differs;
+
+    private Phase _phase;
+
+    /// <summary>The failed runs in a row with the latest values, and how the last one has ended.</summary>
+    private (int Count, string Reason) _failures = (0, "");
+
+    private enum Phase
+    {
+        /// <summary>A run is due, whatever the records are. A failed one may have done half of its work.</summary>
+        Due,
+
+        Running,
+        Stalled,
+        Succeeded,
+        Pausing,
+    }
+
+    public static string Stall => $"has held back a change for over {SpokenDuration.Of(s_stallTime)}";
+
+    public bool WantsRun => _latest is not null && (_phase == Phase.Due || (_phase == Phase.Succeeded && _differs));
+
+    public bool IsStalled => _phase == Phase.Stalled;
+
+    /// <summary>The time from the last failure to the next run.</summary>
+    public TimeSpan Pause { get; private set; }
+
+    /// <summary>When <see cref="Advance"/> has work, or null.</summary>
+    public TimeSpan? Due { get; private set; }
+
+    public ServiceStanding Standing()
+    {
+        if (_latest is null) return new(ServiceState.Behind, Digests: null, "it is starting");
+        RecordDigest[] digests = [_differs && _tried is not null ? _tried.Digest : _latest.Digest];
+        if (IsStalled)
+            return new(ServiceState.Behind, digests, $"a run of its command {Stall}") { Marks = ServiceMarks.IsStalled };
+        var state = _phase switch
+        {
+            Phase.Succeeded => ServiceState.Current,
+            Phase.Pausing when _failures.Count >= FailuresToReject => ServiceState.Rejected,
+            _ => ServiceState.Trial,
+        };
+        var marks = _failures.Count > 0 ? ServiceMarks.HasFailed : ServiceMarks.None;
+        return new(state, digests, _failures.Reason) { Marks = marks };
+    }
+
+    /// <param name="records">In the order of their keys.</param>
+    public void OnRecords(IEnumerable<ScanRecord> records, TimeSpan now)
+    {
+        _latest = new Copy(records, RecordDigest.Of(records));
+        _differs = _tried is not null && !RecordFollower.HaveEqualValues(_tried.Records, records);
+        if (_phase == Phase.Running) Due = _differs ? Due ?? now + s_stallTime : null;
+        else if (_phase == Phase.Pausing && _differs) (_phase, Due) = (Phase.Due, null);
+    }
+
+    public void Advance(TimeSpan now)
+    {
+        if (now >= Due) (_phase, Due) = (_phase == Phase.Running ? Phase.Stalled : Phase.Due, null);
+    }
+
+    /// <summary>A run with the latest records begins.</summary>
+    public void Start()
+    {
+        if (_differs) _failures = (0, "");
+        (_tried, _differs, _phase) = (_latest, false, Phase.Running);
+    }
+
+    public void OnExit(ChildExit exit, TimeSpan now)
+    {
+        _failures = exit.IsSuccess ? (0, "") : (_failures.Count + 1, exit.Brief);
+        Pause = exit.IsSuccess
+            ? TimeSpan.Zero
+            : TimeSpan.FromTicks(Math.Clamp(2 * Pause.Ticks, s_shortestPause.Ticks, s_longestPause.Ticks));
+        _phase = exit.IsSuccess ? Phase.Succeeded : _differs ? Phase.Due : Phase.Pausing;
+        Due = _phase == Phase.Pausing ? now + Pause : null;
+    }
+
+    private sealed record Copy(IEnumerable<ScanRecord> Records, RecordDigest Digest);
+}

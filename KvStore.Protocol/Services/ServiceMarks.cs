@@ -1,0 +1,23 @@
+namespace KvStore.Protocol.Services;
+
+/// <summary>What a report says beside its state. The numbers go on the wire.</summary>
+[Flags]
+internal enum ServiceMarks : ushort
+{
+    None = 0,
+
+    /// <summary>The process has been current at some time.</summary>
+    HasPassed = 1,
+
+    /// <summary>It has failed with the records that its digests name, and has not passed a trial with them since.</summary>
+    HasFailed = 2,
+
+    /// <summary>Its program waits for a lock, so it has proven nothing.</summary>
+    IsStandby = 4,
+
+    /// <summary>A run of its command has held back a change for a minute.</summary>
+    IsStalled = 8,
+
+    /// <summary>Its program runs under a second kvctl. Release 0.6 reported that kvctl as the program.</summary>
+    IsNested = 16,
+}

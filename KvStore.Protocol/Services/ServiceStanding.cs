@@ -1,0 +1,12 @@
+namespace KvStore.Protocol.Services;
+
+/// <summary>The part of a report that changes while a service runs.</summary>
+/// <param name="Digests">For each source, the digest of the records that it is about. Null if they are unknown.</param>
+/// <param name="Reason">See <see cref="ServiceReport.Reason"/>.</param>
+internal readonly record struct ServiceStanding(ServiceState State, RecordDigest[]? Digests, string Reason = "")
+{
+    public ServiceMarks Marks { get; init; }
+
+    /// <summary>Whether the service cannot write its fallback file.</summary>
+    public bool IsUnsaved { get; init; }
+}

@@ -1,0 +1,54 @@
+namespace KvStore.Protocol.Services;
+
+/// <summary>Some processes with one name. It tells in constant time whether one of them follows another process.</summary>
+internal sealed class Successors
+{
+    private readonly ReceivedReport? _newest;
+    private readonly Dictionary<ulong, ReceivedReport> _newestOfBoot;
+
+    public Successors(IEnumerable<ReceivedReport> namesakes)
+    {
+        _newestOfBoot = namesakes.GroupBy(one => one.Report.Process.Boot)
+            .ToDictionary(boot => boot.Key, boot => boot.MaxBy(one => one.Report.Process.StartedMs)!);
+        _newest = _newestOfBoot.Values.MaxBy(one => one.StartedMs);
+    }
+
+    /// <summary>Returns the reports that no longer matter: they are not recent, and a later process replaces them.</summary>
+    /// <param name="isRevoked">Whether a report's token is revoked. Only then may its successor have another token.</param>
+    public static List<ReceivedReport> ReplacedAmong(
+        IReadOnlyCollection<ReceivedReport> reports, long nowMs, Func<ReceivedReport, bool> isRevoked)
+    {
+        if (reports.All(report => report.IsRecent(nowMs))) return [];
+        var withinToken = reports.GroupBy(report => (report.Token, report.Name)).SelectMany(all => Replaced(all, all));
+        var acrossTokens = reports.GroupBy(report => report.Name).SelectMany(all => Replaced(all, all)).Where(isRevoked);
+        return [.. withinToken.Concat(acrossTokens).Concat(AcrossReleases(reports)).Where(old => !old.IsRecent(nowMs))];
+    }
+
+    /// <summary>Whether one of them has certainly started after that report was made.</summary>
+    public bool Follow(ReceivedReport old) => _newest is not null && (old.IsBeforeStartOf(_newest)
+        || (_newestOfBoot.TryGetValue(old.Report.Process.Boot, out var next) && old.IsBeforeStartOf(next)));
+
+    /// <summary>An upgrade or a downgrade of kvctl can change the name of a service.</summary>
+    private static IEnumerable<ReceivedReport> AcrossReleases(IReadOnlyCollection<ReceivedReport> reports)
+    {
+        if (reports.DistinctBy(report => report.Report.IsLegacy).Count() < 2) return [];
+        return reports.GroupBy(report => (report.Token, report.LegacyName))
+            .Select(all => all.ToLookup(report => report.Report.IsLegacy))
+            .SelectMany(isLegacy => Replaced(isLegacy[true], isLegacy[false])
+                .Concat(Replaced(isLegacy[false], isLegacy[true])));
+    }
+
+    /// <summary>
+    /// A failure stays until a successor has passed a trial. Of a crash loop, only the first and the last failure stay.
+    /// </summary>
+    private static IEnumerable<ReceivedReport> Replaced(IEnumerable<ReceivedReport> olds, IEnumerable<ReceivedReport> news)
+    {
+        if (!olds.Concat(news).DistinctBy(report => report.Key).Skip(1).Any()) return [];
+        var any = new Successors(news);
+        var passed = new Successors(news.Where(next => next.Report.Has(ServiceMarks.HasPassed)));
+        var failed = new Successors(news.Where(next => next.Report.Has(ServiceMarks.HasFailed)));
+        return olds.Where(old => old.Report.Has(ServiceMarks.HasFailed)
+            ? passed.Follow(old) || (!old.Report.Has(ServiceMarks.HasPassed) && failed.Follow(old))
+            : any.Follow(old));
+    }
+}

@@ -1,0 +1,20 @@
+using KvStore.Tests.Simulation.Runs;
+using NUnit.Framework;
+
+namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
+
+/// <summary>Deploys to programs as they really behave. KVD_SIM_SEEDS and KVD_SIM_FIRST choose other seeds.</summary>
+[Parallelizable]
+[Slow]
+internal sealed class FleetModelTests
+{
+    [Test]
+    public void Status_0_is_never_said_of_a_dead_service_and_comes_once_the_faults_end() => _ = SeededRuns.Check(
+        nameof(FleetModelTests), defaultSeeds: 1_000,
+        (seed, count) => new FleetRun(new FleetWorld((int)seed, what => count(what, 1))).Run(),
+        [
+            .. Enum.GetNames<Symptom>(), "confirmed among faults", "failures that end a wait", "returns to the copy",
+            "second attempts", "start limits", "kills after SIGTERM", "stalled runs", "waived losses", "strays",
+            "unrelated crashes",
+        ]);
+}

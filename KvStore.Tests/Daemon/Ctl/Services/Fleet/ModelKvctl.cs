@@ -1,0 +1,90 @@
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
+
+/// <summary>A process of kvctl: its watch, its reports, and the truth about its program.</summary>
+internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProcess process)
+{
+    private readonly ReportComposer _composer = new(process, [FleetWorld.Source]);
+    private TimeSpan _sentAt;
+    private ScanRecord? _seen;
+    private bool _wasCut;
+
+    public ModelProgram? Program { get; protected set; }
+
+    /// <summary>Its exit status, once it has ended.</summary>
+    public int? Status { get; private set; }
+
+    public bool HasEnded => Status is not null;
+
+    public bool IsInterrupted { get; private set; }
+
+    /// <summary>The value with which its program has passed a trial, and still runs.</summary>
+    public abstract string? Proven { get; }
+
+    /// <summary>What was true when the nodes got its last report. Null if they got none.</summary>
+    public HeardTruth? Heard { get; private set; }
+
+    /// <summary>The record with which its program has failed in a trial, and not passed one since.</summary>
+    protected ScanRecord? FailedWith { get; set; }
+
+    protected ScanRecord? Seen => _seen;
+
+    protected FleetWorld World => world;
+
+    protected ModelUnit Unit => unit;
+
+    public void Step()
+    {
+        // A watch may lag.
+        var hasNews = unit.IsCut != _wasCut || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
+        if (hasNews && (_seen is null || !world.Every(seconds: 2)))
+        {
+            _wasCut = unit.IsCut;
+            if (!unit.IsCut) _seen = world.Latest;
+            if (FailedWith?.ValueText != _seen?.ValueText) FailedWith = null;
+            if (FailedWith is not null) FailedWith = _seen;
+            OnWatch(isStale: unit.IsCut);
+        }
+
+        if (IsInterrupted) Program?.Terminate();
+        if (IsInterrupted && Program is null or { Exit: not null }) End(0, ServiceState.Stopped);
+        else Act();
+    }
+
+    public virtual void Interrupt() => IsInterrupted = true;
+
+    public void Kill() => (Status, Program) = (137, null);
+
+    protected abstract void OnWatch(bool isStale);
+
+    protected abstract void Act();
+
+    protected void Report(ServiceStanding standing)
+    {
+        var isDue = world.Now - _sentAt >= TimeSpan.FromMilliseconds(ServiceReport.IntervalMs);
+        if (_composer.Set(standing) || isDue) Send(isDeliberateEnd: false);
+    }
+
+    /// <param name="isFailure">Whether the rules count the end as a failure, whatever kvctl reports.</param>
+    protected void End(int status, ServiceState state, bool isFailure = false)
+    {
+        world.Tell($"{unit}: kvctl ends with {status}, {state}");
+        (Status, Program) = (status, null);
+        _composer.End(state, "");
+        Send(isDeliberateEnd: !isFailure);
+    }
+
+    private void Send(bool isDeliberateEnd)
+    {
+        _sentAt = world.Now;
+        if (unit.IsCut) return;
+        world.Receive(_composer.Next(unit.UptimeMs));
+        var hadPassed = Proven is not null || Heard?.HadPassed == true;
+        Heard = new HeardTruth(world.Now, isDeliberateEnd, isDeliberateEnd ? null : FailedWith, hadPassed);
+    }
+}
+
+/// <param name="IsDeliberateEnd">Whether it was stopped, or its program has finished as a job may.</param>
+internal sealed record HeardTruth(TimeSpan At, bool IsDeliberateEnd, ScanRecord? FailedWith, bool HadPassed);

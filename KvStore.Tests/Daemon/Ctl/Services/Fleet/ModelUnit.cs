@@ -1,0 +1,103 @@
+using KvStore.Daemon.Ctl.Services.Exec;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
+
+internal enum RestartPolicy
+{
+    Always,
+    OnFailure,
+    No,
+}
+
+/// <summary>A service on one host, with the service manager that restarts it.</summary>
+/// <param name="name">The systemd unit. Empty for a container, whose host name changes at each start.</param>
+internal sealed class ModelUnit(FleetWorld world, string name, string host)
+{
+    private const int StartLimit = 5;
+
+    private readonly Queue<TimeSpan> _starts = [];
+    private readonly long _bootMs = world.Random.Next(100_000_000);
+    private readonly TimeSpan _restartPause = world.Seconds(0.5, 1, 5, 20);
+    private readonly bool _hasStartLimit = world.Pick(false, true);
+    private TimeSpan? _startAt = TimeSpan.Zero;
+
+    public string Name => name;
+
+    public RestartPolicy Restart { get; init; } = world.Pick(Enum.GetValues<RestartPolicy>());
+
+    public ProgramTraits Traits { get; init; } =
+        new(world.Pick(Enum.GetValues<Symptom>()), world.Pick(false, false, true), world.Pick(false, false, true));
+
+    public TimeSpan Trial { get; init; } = world.Seconds(2, 6);
+
+    public bool IsWatch { get; init; } = world.Pick(false, false, false, true);
+
+    public bool HasFallback { get; init; } = world.Pick(false, true);
+
+    /// <summary>The content of its fallback file.</summary>
+    public ValueSet? Saved { get; set; }
+
+    /// <summary>Until then, its host reaches no node.</summary>
+    public TimeSpan CutUntil { get; set; }
+
+    public bool IsCut => world.Now < CutUntil;
+
+    public long UptimeMs => _bootMs + world.NowMs;
+
+    public List<ModelKvctl> Processes { get; } = [];
+
+    public ModelKvctl? Running => Processes is [.., { HasEnded: false } last] ? last : null;
+
+    public void Step()
+    {
+        if (Running is null && world.Now >= _startAt) Start();
+        if (Running is not { } kvctl) return;
+        kvctl.Step();
+        if (kvctl.HasEnded) OnEnded(kvctl);
+    }
+
+    /// <summary>As `systemctl reset-failed` and `start`. It also starts a unit again that is being stopped.</summary>
+    public void Repair()
+    {
+        _starts.Clear();
+        _startAt = world.Now;
+    }
+
+    public void Stop()
+    {
+        _startAt = null;
+        Running?.Interrupt();
+    }
+
+    public void Kill()
+    {
+        if (Running is not { } kvctl) return;
+        kvctl.Kill();
+        OnEnded(kvctl);
+    }
+
+    public override string ToString() => $"{name} on {host}";
+
+    private void Start()
+    {
+        _startAt = null;
+        while (_starts.TryPeek(out var first) && world.Now - first > TimeSpan.FromSeconds(10)) _starts.Dequeue();
+        if (_hasStartLimit && _starts.Count >= StartLimit)
+        {
+            world.Count("start limits");
+            return;
+        }
+
+        _starts.Enqueue(world.Now);
+        var hostName = name is "" ? $"{host}-{Processes.Count}" : host;
+        var process = new ServiceProcess((ulong)world.Random.NextInt64(), hostName, name, "app", (ulong)_bootMs, UptimeMs);
+        Processes.Add(IsWatch ? new ModelWatch(world, this, process) : new ModelExec(world, this, process));
+    }
+
+    private void OnEnded(ModelKvctl kvctl)
+    {
+        var restarts = Restart == RestartPolicy.Always || (Restart == RestartPolicy.OnFailure && kvctl.Status != 0);
+        if (restarts && !kvctl.IsInterrupted) _startAt = world.Now + _restartPause;
+    }
+}
