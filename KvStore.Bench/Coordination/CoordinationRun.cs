@@ -10,7 +10,7 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
 {
     private const int Growth = 10;
 
-    public static IReadOnlyList<string> Parts => ["memory", "unwatched", "keys", "leases", "services"];
+    public static IReadOnlyList<string> Parts => ["memory", "unwatched", "keys", "leases", "services", "rollout"];
 
     /// <summary>The value of every put.</summary>
     public static ReadOnlyMemory<byte> Value { get; } = new byte[64];
@@ -50,6 +50,7 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
         "unwatched" => OnKvdAsync(watched => UnwatchedAsync(watched, cancellation), cancellation),
         "keys" => GrowAsync("keys", Size(10_000), WatchedKeysScenario.MeasureAsync, cancellation),
         "leases" => GrowAsync("leases", Size(1_000), LeaseScenario.MeasureAsync, cancellation),
+        "rollout" => GrowAsync("instances", Size(10), RolloutScenario.MeasureAsync, cancellation),
         "services" => ServicesAsync(cancellation),
         _ => throw new ArgumentException($"unknown part '{part}'"),
     };

@@ -10,7 +10,6 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.History;
 using KvStore.Daemon.Ctl.Services;
 using KvStore.Daemon.Ctl.Services.Exec;
-using KvStore.Daemon.Ctl.Services.Rollouts;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Tokens;
 using KvStore.Daemon.Ctl.Tool;

@@ -8,6 +8,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -124,6 +125,16 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
             // downgrade.
             return await KvClient.ConnectAsync(options, interrupted);
         }
+    }
+
+    /// <summary>Returns the rights of this invocation's token. Null without a token, or if the nodes cannot tell.</summary>
+    public async Task<AccessToken?> OwnTokenAsync(KvClient client)
+    {
+        var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: interrupted);
+        if (settings.Credentials is null || topology.Level.Trial < FeatureLevel.OwnToken) return null;
+        var request = new OtherRequest(FrameType.Tokens, OwnTokenRequest.Encode, isRepeatable: true);
+        var reply = await client.AskAsync(Target.AnyNode, request, TokensReply.Decode, default, interrupted);
+        return reply.Tokens is [var own] ? own : null;
     }
 
     private async Task<Credentials?> CredentialsOfOwnNodeAsync()

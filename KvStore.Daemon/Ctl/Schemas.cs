@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Data.Deploys;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.History.Documents;
@@ -61,6 +62,7 @@ internal static class Schemas
         (ChainDocument.Schema, ChainDocument.JsonSchema),
         (CopyDocument.Schema, CopyDocument.JsonSchema),
         (PlanDocument.Schema, PlanDocument.JsonSchema),
+        (DeployDocument.Schema, DeployDocument.JsonSchema),
         (PolicyDocument.Schema, PolicyDocument.JsonSchema),
         (KeyChangeDocument.Schema, KeyChangeDocument.JsonSchema),
         (CommandDocument.Schema, CommandDocument.JsonSchema),

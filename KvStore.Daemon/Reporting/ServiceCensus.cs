@@ -6,6 +6,8 @@ namespace KvStore.Daemon.Reporting;
 /// <param name="Reports">With the times of a message.</param>
 internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
 {
+    private const int MaxHalts = 10;
+
     public static ServiceCensus None { get; } = new([]);
 
     /// <summary>The running services that cannot write their fallback files.</summary>
@@ -13,13 +15,54 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
         Where(received => received.Report is { IsUnsaved: true, HasEnded: false } && received.IsRecent(0));
 
     /// <summary>The running services whose command has held back a change for a minute.</summary>
-    public IEnumerable<ServiceProcess> Stalled =>
-        Where(received => received.Report.Has(ServiceMarks.IsStalled) && received.IsRecent(0));
+    public IEnumerable<ServiceProcess> Stalled => Running(ServiceMarks.IsStalled);
+
+    /// <summary>The running services that have the turn of a rollout.</summary>
+    public IEnumerable<ServiceProcess> WithTurn => Running(ServiceMarks.HasTurn);
+
+    public IEnumerable<ServiceProcess> AwaitingTurn => Running(ServiceMarks.AwaitsTurn);
+
+    /// <summary>For each rollout whose turn no healthy service has, a sentence with the cause and the remedy.</summary>
+    public IEnumerable<string> Halts
+    {
+        get
+        {
+            // A host may be lost before it has reported its turn.
+            var holders = Reports.Where(one => one.Report.Has(ServiceMarks.HasTurn) || StateOf(one) == ServiceState.Silent)
+                .ToLookup(received => received.Report.Process.Host);
+            var waits = Reports.Where(received => received.IsRecent(0)).Select(received => TurnWait.Of(received.Report));
+            return waits.OfType<TurnWait>().Distinct().Select(wait => HaltOf(wait, holders[wait.Host])).OfType<string>()
+                .Order(StringComparer.Ordinal).Take(MaxHalts);
+        }
+    }
 
     public IEnumerable<ServiceProcess> In(ServiceState state) => Where(received => StateOf(received) == state);
 
     private static ServiceState StateOf(ReceivedReport received) =>
         received.Report.HasEnded || received.IsRecent(0) ? received.Report.State : ServiceState.Silent;
+
+    private static string? HaltOf(TurnWait wait, IEnumerable<ReceivedReport> holders)
+    {
+        var (host, remedy) = (ServicesDocument.Escaped(wait.Host), ServicesDocument.Escaped(wait.Remedy));
+        if (holders.MaxBy(received => received.ArrivedMs) is not { } holder)
+            return $"A rollout waits for {host}, which has the turn. If that host is lost, run: {remedy}";
+        var cause = StateOf(holder) switch
+        {
+            ServiceState.Silent => "has stopped reporting. Repair its host",
+            ServiceState.Stopped => "is stopped. Start it",
+            ServiceState.Rejected or ServiceState.Exited =>
+                "has failed. Correct or undo the change, or repair and restart that service",
+            _ when holder.Report.Has(ServiceMarks.IsStalled) => "is stalled. End its command",
+            _ => null,
+        };
+        return cause is null
+            ? null
+            : $"A rollout has halted: {ServicesDocument.Escaped(holder.Report.Process.Title)} on {host} has the turn, "
+                + $"and {cause}. To go on without it, run: {remedy}";
+    }
+
+    private IEnumerable<ServiceProcess> Running(ServiceMarks mark) =>
+        Where(received => received.Report is { HasEnded: false } report && report.Has(mark) && received.IsRecent(0));
 
     private IEnumerable<ServiceProcess> Where(Func<ReceivedReport, bool> test) =>
         Reports.Where(test).Select(received => received.Report.Process);

@@ -31,6 +31,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
         .Add("failed", Shape.Flag, row => row.Problem == RolloutProblem.Failed, "whether it causes the blocker `failed`")
         .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
+        .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf, "whether it has the turn of a rollout, or waits for it")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
         .Add("detail", Shape.OptionalText, DetailOf, "human-readable reason for the state; it never has a value")
         .Add("uptime_ms", Shape.Integer, row => row.Report.UptimeMs, "how long it had run at its last report")
@@ -47,11 +48,25 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services run its records")
         .Add("blockers", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
             "why that is not confirmed")
+        .Add("halts", Shape.Texts, all => all.Halts, "human-readable cause and remedy of each halted rollout")
         .Add("services", s_service.List, all => all.Rows, "the processes, by service and host")
         .Add("missing_nodes", Shape.Texts, all => all.NodesWith(ReportCoverage.Missing), "the nodes that have not answered");
 
     /// <summary>The error behind <see cref="RolloutProblem.RecordsUnread"/>, or of a request without any answer.</summary>
     public string? Failure { get; init; }
+
+    /// <summary>One line for a user who waits.</summary>
+    public string Progress
+    {
+        get
+        {
+            var rows = Verdict.Services.Where(row => !row.Report.HasEnded).ToList();
+            var turn = rows.Find(row => row.Report.Has(ServiceMarks.HasTurn)) is { } holder
+                ? $"; {Escaped(holder.Report.Process.Host)} has the turn"
+                : "";
+            return $"waiting; confirmed services: {rows.Count(row => row.IsConfirmed)} of {rows.Count}{turn}";
+        }
+    }
 
     /// <summary>A failure hides a secret that was pasted in place of the prefix, as an error does.</summary>
     private byte[] ShownPrefix =>
@@ -59,10 +74,15 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             ? Encoding.UTF8.GetBytes(SecretMask.Hide(text))
             : Verdict.Goal.Prefix;
 
+    private IEnumerable<string> Halts => new ServiceCensus(Verdict.Reports).Halts;
+
     private IEnumerable<ServiceRow> Rows => Verdict.Services
         .OrderBy(row => row.Report.Process.Title, StringComparer.Ordinal)
         .ThenBy(row => row.Report.Process.Host, StringComparer.Ordinal)
         .ThenByDescending(row => row.AgeMs + row.Report.UptimeMs);
+
+    /// <summary>The shape of this document inside another one.</summary>
+    public static Shape<ServicesDocument> Embedded => s_fields.Embedded(Schema);
 
     public static string JsonSchema() => s_fields.JsonSchema(Schema, "The services of a prefix, and whether they run its records.");
 
@@ -92,8 +112,12 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         var summary = Verdict.IsConfirmed
             ? Confirmation()
             : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
+        summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
         return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
     }
+
+    private static string? TurnOf(ServiceRow row) =>
+        row.Report.Has(ServiceMarks.HasTurn) ? "held" : row.Report.Has(ServiceMarks.AwaitsTurn) ? "awaited" : null;
 
     private static string DetailOf(ServiceRow row)
     {
@@ -102,14 +126,18 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             { State: ServiceState.Silent, Problem: RolloutProblem.Failed } => $"{Silence()}; before: {row.Report.Reason}",
             { State: ServiceState.Silent } => Silence(),
             _ when row.State != row.Report.State => "it has not applied the last change",
+            { State: ServiceState.Exited, Problem: RolloutProblem.Pending } =>
+                $"{row.Report.Reason} soon after its start, so its successor must run for {ServiceReport.EarlyCrashMs / 1_000} s",
+            { State: ServiceState.Current, IsConfirmed: true, Problem: not null } => Silence(),
             { State: ServiceState.Stopped, Problem: not null } => $"it counts for {SilentAfterSeconds} s, because it may be restarting",
             { State: ServiceState.Current, IsConfirmed: false } when row.Report.Has(ServiceMarks.IsStandby) =>
                 "standby: no holder of its lock is confirmed yet",
             { State: ServiceState.Current, IsConfirmed: false } => "not confirmed yet",
-            _ => row.Report.Reason,
+            _ => TurnWait.Of(row.Report)?.Detail ?? row.Report.Reason,
         };
-        const string unsaved = "cannot write its fallback file";
-        return !row.Report.IsUnsaved ? detail : detail is "" ? unsaved : $"{detail}; {unsaved}";
+        var turn = row.Report.Has(ServiceMarks.HasTurn) && row.State is ServiceState.Trial ? "it has the turn" : "";
+        var unsaved = row.Report.IsUnsaved ? "cannot write its fallback file" : "";
+        return string.Join("; ", ((string[])[turn, detail, unsaved]).Where(part => part is not ""));
 
         string Silence() => $"no report for {SpokenDuration.Of(TimeSpan.FromSeconds(row.AgeMs / 1_000))}";
     }
@@ -174,7 +202,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     private string Others()
     {
-        var titles = Verdict.OtherServices.Select(process => process.Title).Distinct().Order(StringComparer.Ordinal)
+        var titles = Verdict.Reports.Select(one => one.Report.Process).Where(process => !Verdict.Goal.Covers(process))
+            .Select(process => process.Title).Distinct().Order(StringComparer.Ordinal)
             .Select(title => EscapedText.Shortened(Escaped(title))).ToList();
         if (titles.Count > MaxNames) titles = [.. titles[..MaxNames], $"{HumanText.Count(titles.Count - MaxNames)} more"];
         return titles is [] ? "" : $"--service leaves out {Spoken.And(titles)}. ";

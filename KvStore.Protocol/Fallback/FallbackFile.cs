@@ -108,6 +108,12 @@ internal sealed class FallbackFile(
         }
     }
 
+    /// <summary><see cref="Command"/> has finished by itself, so it may be a job, whose next run may be shorter.</summary>
+    public void ForgetCommand()
+    {
+        lock (_gate) _ = Attempt("write", "", stored => stored.DeleteCommand(ProvenCommand.Encode(Command!)));
+    }
+
     public void RetryIfDue()
     {
         lock (_gate)

@@ -82,6 +82,11 @@ internal sealed class StoredCopies : IDisposable
         if (!HasCommand(command)) Replace(_command, ProvenCommand.Magic, command);
     }
 
+    public void DeleteCommand(byte[] command)
+    {
+        if (HasCommand(command)) _command.Delete();
+    }
+
     /// <summary>FILE.state goes last, so that the next refusal completes a deletion that a crash cut short.</summary>
     public void DeleteAll()
     {

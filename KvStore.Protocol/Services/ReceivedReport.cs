@@ -24,7 +24,7 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
     public ulong LegacyName => NameOf(Report.Sources, Report.Process with
     {
         Host = Report.Process.Host.Split('.')[0],
-        Program = Report.Has(ServiceMarks.IsNested) ? "kvctl" : Report.Process.Program,
+        Program = Report.LegacyProgram,
     });
 
     /// <summary>When the host booted, by the holder's clock.</summary>

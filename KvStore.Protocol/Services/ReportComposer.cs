@@ -29,6 +29,8 @@ internal sealed class ReportComposer
     /// <summary>Whether the prefixes fit into a report.</summary>
     public bool Fits => _room >= 0;
 
+    public ServiceProcess Process => _report.Process;
+
     public bool HasEnded => _report.HasEnded;
 
     /// <returns>Whether the next report differs from the last. After the end, none does.</returns>
@@ -52,7 +54,7 @@ internal sealed class ReportComposer
     public bool End(ServiceState state, string reason) =>
         Set(new ServiceStanding(state, [.. _report.Sources.Select(part => part.Digest)], reason)
         {
-            Marks = state == ServiceState.Exited ? _marks & ServiceMarks.HasFailed : ServiceMarks.None,
+            Marks = _marks & (ServiceMarks.HasTurn | (state == ServiceState.Exited ? ServiceMarks.HasFailed : 0)),
         });
 
     /// <param name="nowMs">The time since the host's boot.</param>

@@ -10,7 +10,7 @@ namespace KvStore.Protocol.Services;
 internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
 {
     /// <summary>The time that a service manager gets to restart a failed service, before the failure ends a wait.</summary>
-    private const int RestartMs = 6_000;
+    private const int RestartMs = 12_000;
 
     /// <summary>The last report of each process. It stays when its nodes restart or stop answering.</summary>
     private readonly Dictionary<(string, ulong), ReceivedReport> _reports = [];
@@ -59,7 +59,10 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     public RolloutVerdict Judge()
     {
         var confirmed = Confirm();
-        var rows = _reports.Values.Select(received => RowOf(received, confirmed.Contains(received.Key))).ToList();
+        if (goal.IgnoresLost) ForgetReplacedContainers(confirmed);
+        var restarted = RestartedCrashes();
+        var rows = _reports.Values
+            .Select(received => RowOf(received, confirmed.Contains(received.Key), restarted.Contains(received.Key))).ToList();
         var running = _reports.Values.Where(received => confirmed.Contains(received.Key) && IsRunning(received)).ToList();
         var together = CountTogether(running);
         var absent = goal.Names.Where(name => !running.Exists(one => one.Report.Process.IsCalled(name))).ToList();
@@ -69,12 +72,14 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
 
         // The cluster notices the end of an upgrade only some seconds after the last node has restarted.
         var staysOld = problems.Contains(RolloutProblem.OldNodes) && _nowMs - waitBeganMs > ServiceReport.SilentAfterMs;
-        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || HasFailedForGood();
+        var failures = FinalFailures();
+        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || failures.Count > 0;
         return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal)
         {
             HasWaited = waitBeganMs is not null,
             AbsentNames = absent,
-            OtherServices = [.. _reply.Reports.Select(one => one.Report.Process).Where(process => !goal.Covers(process))],
+            Reports = _reply.Reports,
+            FinalFailures = failures,
         };
     }
 
@@ -89,15 +94,29 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         return Math.Max(together, Math.Min(running.Count, 1));
     }
 
-    /// <summary>Returns the confirmed processes. A standby is one only while a confirmed process runs its program.</summary>
+    /// <summary>Returns the confirmed processes. A standby is one only while a confirmed process runs its program under its lock.</summary>
     private HashSet<(string, ulong)> Confirm()
     {
         var isStandby = _reports.Values.Where(Confirms).ToLookup(one => one.Report.Has(ServiceMarks.IsStandby));
         _confirmed.UnionWith(isStandby[false].Select(received => received.Key));
-        var proven = _confirmed.Select(key => _reports[key]).Where(IsRunning)
-            .Select(received => received.Report.Process.Program).ToHashSet();
-        var standbys = isStandby[true].Where(received => proven.Contains(received.Report.Process.Program));
+        var proven = _confirmed.Select(key => _reports[key]).Where(IsRunning).Select(received => received.Report)
+            .Select(report => (report.Process.Program, Lock: report.IsLegacy ? null : LockUse.KeyOf(report))).ToHashSet();
+        var standbys = isStandby[true].Where(one => proven.Contains((one.Report.Process.Program, LockUse.KeyOf(one.Report)))
+            || proven.Contains((one.Report.LegacyProgram, null)));
         return [.. _confirmed, .. standbys.Select(received => received.Key)];
+    }
+
+    /// <summary>A container returns under another host name, so a later, confirmed run of its program is its successor.</summary>
+    private void ForgetReplacedContainers(HashSet<(string, ulong)> confirmed)
+    {
+        var containers = _reports.Values.Where(received => received.Report.Process.Unit is "")
+            .ToLookup(received => (received.Token, received.Report.Process.Program));
+        foreach (var runs in containers)
+        {
+            var successors = new Successors(runs.Where(received => confirmed.Contains(received.Key)));
+            foreach (var old in runs.Where(old => old.Report.Has(ServiceMarks.HasFailed) && !old.IsRecent(_nowMs)))
+                if (successors.Follow(old) && !confirmed.Contains(old.Key)) _reports.Remove(old.Key);
+        }
     }
 
     private IEnumerable<RolloutProblem> ProblemsOfAnswer()
@@ -112,9 +131,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         if (UnreadSources.Count > 0) yield return RolloutProblem.RecordsUnread;
     }
 
-    private ServiceRow RowOf(ReceivedReport received, bool isConfirmed) => new(
-        received.Token, received.Report, _nowMs - received.ArrivedMs, StateOf(received), isConfirmed,
-        ProblemOf(received, isConfirmed));
+    private ServiceRow RowOf(ReceivedReport received, bool isConfirmed, bool isRestarted) => new(
+        received.Token, received.Name, received.Report, _nowMs - received.ArrivedMs, StateOf(received),
+        isConfirmed, ProblemOf(received, isConfirmed, isRestarted));
 
     private ServiceState StateOf(ReceivedReport received) => received.Report switch
     {
@@ -126,15 +145,33 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     };
 
     /// <summary>A recent stop counts, too. Otherwise a service could hide between its stop and its next start.</summary>
-    private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed) =>
+    private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed, bool isRestarted) =>
         (received.IsRecent(_nowMs), received.Report.State) switch
         {
             (true, ServiceState.Rejected or ServiceState.Exited) => RolloutProblem.Failed,
-            (true, _) => isConfirmed ? null : RolloutProblem.Pending,
+            (true, _) => isConfirmed && !HasMissedReport(received) ? null : RolloutProblem.Pending,
+            (false, _) when isRestarted => IsAboutLatest(received) ? RolloutProblem.Pending : null,
             (false, ServiceState.Stopped) => null,
             (false, _) when HasFailedWithLatest(received) => RolloutProblem.Failed,
             (false, _) => goal.IgnoresLost || IsStray(received.Report) ? null : RolloutProblem.Lost,
         };
+
+    /// <summary>A process may die after its confirmation, while the wait goes on for others.</summary>
+    private bool HasMissedReport(ReceivedReport received) => waitBeganMs is not null && !received.Report.HasEnded
+        && _nowMs - received.ArrivedMs > ServiceReport.IntervalMs + ServiceReport.TransitMs;
+
+    /// <summary>Returns the early crashes whose successors run, but may still crash in the same way.</summary>
+    private HashSet<(string, ulong)> RestartedCrashes()
+    {
+        var crashes = _reports.Values.Where(received => received.Report.IsEarlyCrash).ToLookup(received => received.Name);
+        return
+        [
+            .. _reports.Values.Where(received => crashes.Contains(received.Name) && IsRunning(received))
+                .GroupBy(received => received.Name)
+                .SelectMany(running => crashes[running.Key].Where(new Successors(running).Follow))
+                .Select(received => received.Key),
+        ];
+    }
 
     /// <summary>A run outside any unit that has never worked, as from a shell, says nothing about other records.</summary>
     private static bool IsStray(ServiceReport report) =>
@@ -142,23 +179,30 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         && !report.Has(ServiceMarks.HasPassed);
 
     /// <summary>
-    /// Whether a service has rejected the latest records, or has ended with them and no restart helps. One failure may
-    /// have another cause.
+    /// Returns the services that have rejected the latest records, or have ended with them if no restart helps. One
+    /// failure may have another cause.
     /// </summary>
-    private bool HasFailedForGood()
+    private List<ReceivedReport> FinalFailures()
     {
         var failures = _reports.Values.Where(HasFailedWithLatest).ToLookup(received => received.Name);
         return _reports.Values.Where(received => failures.Contains(received.Name)).GroupBy(received => received.Name)
-            .Any(namesakes =>
+            .SelectMany(namesakes =>
             {
                 var running = new Successors(namesakes.Where(IsRunning));
-                var endedAgain = new Successors(namesakes.Where(next =>
-                    next.Report.HasEnded && !next.Report.Has(ServiceMarks.HasPassed) && IsNew(next)));
-                return failures[namesakes.Key].Any(failure => IsRunning(failure)
-                    ? failure.Report.State == ServiceState.Rejected && IsNew(failure)
-                    : endedAgain.Follow(failure) || (IsRestartOverdue(failure) && !running.Follow(failure)));
-            });
+                var endedAgain = new Successors(namesakes.Where(next => HasEndedInTrial(next.Report) && IsNew(next)));
+                return failures[namesakes.Key].Where(failure => (IsRunning(failure), failure.Report.State) switch
+                {
+                    (true, var state) => state == ServiceState.Rejected && IsNew(failure),
+                    (_, ServiceState.Exited or ServiceState.Rejected) =>
+                        endedAgain.Follow(failure) || (IsRestartOverdue(failure) && !running.Follow(failure)),
+                    _ => false,
+                });
+            }).ToList();
     }
+
+    /// <summary>A stop has a reason only if the program has ended by itself.</summary>
+    private static bool HasEndedInTrial(ServiceReport report) => !report.Has(ServiceMarks.HasPassed)
+        && report is { State: ServiceState.Exited } or { State: ServiceState.Stopped, Reason: not "" };
 
     private bool IsRestartOverdue(ReceivedReport ended) =>
         _nowMs > Math.Max(ended.ArrivedMs, waitBeganMs ?? 0) + RestartMs;
@@ -166,8 +210,11 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     private bool Confirms(ReceivedReport received) => received.Report.State == ServiceState.Current && IsNew(received)
         && JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Contains(digest) != true);
 
-    private bool HasFailedWithLatest(ReceivedReport received) => received.Report.Has(ServiceMarks.HasFailed)
-        && JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Latest != digest);
+    private bool HasFailedWithLatest(ReceivedReport received) =>
+        received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received);
+
+    private bool IsAboutLatest(ReceivedReport received) =>
+        JudgedOf(received).Any() && !AnyDigest(received, (history, digest) => history?.Latest != digest);
 
     private bool IsNew(ReceivedReport received) =>
         waitBeganMs is { } beganMs ? received.ArrivedMs > beganMs + ServiceReport.TransitMs : received.IsRecent(_nowMs);

@@ -34,10 +34,12 @@ internal enum RolloutProblem
 }
 
 /// <summary>One process in a verdict.</summary>
+/// <param name="Name">See <see cref="ReceivedReport.Name"/>.</param>
 /// <param name="State">The reported state, corrected by the cluster's records and the report's age.</param>
 /// <param name="Problem">How it keeps the rollout from being confirmed, if it does.</param>
 internal sealed record ServiceRow(
-    string Token, ServiceReport Report, long AgeMs, ServiceState State, bool IsConfirmed, RolloutProblem? Problem);
+    string Token, ulong Name, ServiceReport Report, long AgeMs, ServiceState State, bool IsConfirmed,
+    RolloutProblem? Problem);
 
 /// <summary>The state of a rollout at one moment.</summary>
 /// <param name="Confirmed">How many confirmed processes run together.</param>
@@ -52,8 +54,11 @@ internal sealed record RolloutVerdict(
     /// <summary>The names of the goal that no confirmed process has.</summary>
     public IReadOnlyList<string> AbsentNames { get; init; } = [];
 
-    /// <summary>The processes that report for the prefix, and that the goal's names leave out.</summary>
-    public IReadOnlyList<ServiceProcess> OtherServices { get; init; } = [];
+    /// <summary>The last answer of the nodes, also with the services that the goal's names leave out.</summary>
+    public IReadOnlyList<ReceivedReport> Reports { get; init; } = [];
+
+    /// <summary>The failures with the latest records that a longer wait would not end.</summary>
+    public IReadOnlyList<ReceivedReport> FinalFailures { get; init; } = [];
 
     public bool IsConfirmed => Problems.Count == 0;
 }

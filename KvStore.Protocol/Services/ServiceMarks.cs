@@ -20,4 +20,10 @@ internal enum ServiceMarks : ushort
 
     /// <summary>Its program runs under a second kvctl. Release 0.6 reported that kvctl as the program.</summary>
     IsNested = 16,
+
+    /// <summary>The turn of its rollout is its own, or its predecessor's.</summary>
+    HasTurn = 32,
+
+    /// <summary>It cannot try the records yet, because it does not get the turn.</summary>
+    AwaitsTurn = 64,
 }

@@ -64,7 +64,8 @@ internal sealed record ServiceProcess(ulong Id, string Host, string Unit, string
         reader.ReadUInt64(), reader.ReadString(), reader.ReadString(), reader.ReadString(), reader.ReadUInt64(),
         (long)reader.ReadUInt64());
 
-    private static string? TextOf(string path)
+    /// <summary>Returns null if the file cannot be read.</summary>
+    public static string? TextOf(string path)
     {
         try
         {

@@ -32,6 +32,9 @@ internal sealed record ServiceReport(
     /// <summary>The time that a report is assumed to need at most on its way to any node.</summary>
     public const int TransitMs = 1_000;
 
+    /// <summary>A process that crashes sooner after its start may be in a crash loop, although it passes each trial.</summary>
+    public const int EarlyCrashMs = 60_000;
+
     private const long MaxTimeMs = 1L << 48;
     private const ulong HasMarks = 1UL << 63;
 
@@ -47,9 +50,16 @@ internal sealed record ServiceReport(
         _ => ServiceMarks.None,
     };
 
+    /// <summary>The program as release 0.6 would have named it.</summary>
+    public string LegacyProgram => Has(ServiceMarks.IsNested) ? "kvctl" : Process.Program;
+
     public long UptimeMs => TimeMs - Process.StartedMs;
 
     public bool HasEnded => State is ServiceState.Stopped or ServiceState.Exited;
+
+    /// <summary>Whether the process has passed a trial, and has then crashed within <see cref="EarlyCrashMs"/>.</summary>
+    public bool IsEarlyCrash => State == ServiceState.Exited && UptimeMs <= EarlyCrashMs
+        && Has(ServiceMarks.HasPassed) && !Has(ServiceMarks.HasFailed);
 
     /// <summary>Why no service can have sent this report, or null.</summary>
     public string? Fault =>

@@ -32,6 +32,10 @@ internal sealed class ServiceReporter(
     private Task? _running;
     private KvClient? _client;
 
+    public ServiceProcess Process => _composer.Process;
+
+    public IReadOnlyList<ServiceSource> Sources => sources;
+
     /// <summary>Why the service cannot report, or null.</summary>
     public string? Problem => _composer.Fits
         ? null

@@ -70,7 +70,7 @@ internal sealed class ConfigurationFilesTests
     public async Task The_recipe_renders_only_valid_files_and_reloads_after_each()
     {
         await File.WriteAllTextAsync($"{_folder}/render", new HowTo("keep-configuration-in-git.md")["/usr/local/bin/render"]);
-        Sh($"echo 'case $1 in is-failed) exit 1;; try-*) echo \"$* $(cat {_folder}/out)\";; esac' > systemctl");
+        Sh($"echo 'case $1 in reload-*) echo \"$* $(cat {_folder}/out)\";; esac' > systemctl");
         Sh("touch sleep; chmod +x render systemctl sleep");
         using var watch = BackgroundProcess.Kvctl(
             Cluster.Endpoints, "watch", "--key", _prefix + "k", "--", "env", $"PATH={_folder}:{Environment.GetEnvironmentVariable("PATH")}",
@@ -80,7 +80,7 @@ internal sealed class ConfigurationFilesTests
         watch.Prints("[1]\n");
         await _client.PutAsync(_prefix + "k", "[2,");
         await Eventually.HoldsAsync(() => watch.Error.Contains("Unfinished JSON", StringComparison.Ordinal));
-        watch.Out.ShouldBe("try-reload-or-restart shop [1]\n");
+        watch.Out.ShouldBe("reload-or-restart shop [1]\n");
         (await File.ReadAllTextAsync($"{_folder}/out")).ShouldBe("[1]");
         Eventually.Holds(() => Directory.GetFiles(_folder, "out*").Length == 1);
     }

@@ -25,6 +25,9 @@ internal sealed class ReleasedDeployTests
     private string _commit = "";
     private int _port;
 
+    /// <summary>Further options for the services of this build.</summary>
+    private string _options = "";
+
     private static string Current => $"'{KvdBinary.Ctl}'";
 
     private KvdCluster Cluster => _cluster!;
@@ -35,7 +38,7 @@ internal sealed class ReleasedDeployTests
         foreach (var service in _services) service.Dispose();
         _services.Clear();
         _cluster?.Dispose();
-        _cluster = null;
+        (_cluster, _options, _port) = (null, "", 0);
     }
 
     [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
@@ -68,6 +71,24 @@ internal sealed class ReleasedDeployTests
         // The release takes over the fallback files of this build.
         RunServices(released, released, released);
         ShouldConfirmAndUndo(released);
+    }
+
+    [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
+    [OldRelease]
+    public void A_rolling_deploy_works_with_its_nodes_and_beside_its_services(string commit)
+    {
+        var kvd = new ReleaseBuild(commit).Program;
+        Form(commit, ClusterOptions.Secured with { Program = kvd, HasFailover = true });
+        Install("credentials/kvd", Cluster.OutputOf("token", "create", "roll", "--prefix", "turn", "--read-prefix", Prefix));
+        _options = "--rolling turn --check true";
+        RunServices(Current, Current, $"'{kvd}' ctl");
+        Sync("2").ExitCode.ShouldBe(0);
+        Sync(Crashing).Out.ShouldEndWith("is undone. 3 services run the previous values.\n");
+        _services.Take(2).Count(service => service.Out == "1\n2\n").ShouldBe(1);
+
+        ProcessResult Sync(string port) => Kvctl.Run(
+            File.ReadAllText(Cluster.PathOf("deploy.token")).Trim(), "sync", Install("shop.env", $"PORT={port}"), Prefix,
+            "--wait", "100s", "--min", "3", "--undo-on-failure");
     }
 
     private void Form(string commit, ClusterOptions options)
@@ -110,7 +131,7 @@ internal sealed class ReleasedDeployTests
             var cache = Cluster.PathOf($"host{host}");
             var program = Install($"host{host}/shop/shop{host}", Shop);
             var line = command.Replace("/usr/bin/kvctl", kvctl).Replace("%C", $"'{cache}'")
-                .Replace("-- /usr/bin/shop", $"--trial 1s -- '{program}'");
+                .Replace("-- /usr/bin/shop", $"--trial 1s {(kvctl == Current ? _options : "")} -- '{program}'");
             _services.Add(new($"CREDENTIALS_DIRECTORY={Cluster.PathOf("credentials")}", "sh", "-c", $"exec {line}"));
         }
 

@@ -12,6 +12,9 @@ internal sealed partial class HowTo(string page)
     public string this[string name] => Block().Matches(_text).SingleOrDefault(block => block.Groups["name"].Value == name)?.Groups["file"].Value
         ?? throw new InvalidOperationException($"{page} has no block that begins with '# {name}'");
 
+    /// <summary>Returns a unit for a program that serves no HTTP, so its check always succeeds.</summary>
+    public string Unchecked(string unit) => Check().Replace(this[unit], "--check true");
+
     /// <summary>Returns the script of secure.md that saves the CA and a token, changed to the token that this page names.</summary>
     public string Credentials()
     {
@@ -20,6 +23,9 @@ internal sealed partial class HowTo(string page)
             .Replace("shop.token", $"{token.Groups["name"].Value}.token")
             .Replace("token create shop --prefix {shop}/", token.Groups["command"].Value);
     }
+
+    [GeneratedRegex("--check '[^']*'")]
+    private static partial Regex Check();
 
     [GeneratedRegex(@"#save-the-ca-and-a-token\), with `(?<command>token create (?<name>\S+)[^`]*)`")]
     private static partial Regex Token();

@@ -5,107 +5,162 @@ using Shouldly;
 
 namespace KvStore.Tests.Systemd;
 
-/// <summary>`kvctl services` and the guide's deploy script, with the guide's unit on three hosts.</summary>
+/// <summary>The guide's deploy to a <see cref="RollingFleet"/>, also among faults.</summary>
 [TestFixture]
 [Parallelizable]
 [Slow]
+[Order(1)]
 internal sealed class RolloutUnitTests
 {
-    private const string Services = "kvctl services {shop}/env/";
-    private const string Wait = $"{Services} --min 3 --wait 50s";
+    private const string Confirmed = @"(shop\.service +host\d +current\n)+.*Confirmed: 3 services";
+    private const string Wait = "kvctl services {shop}/env/ --service shop --min 3 --wait 55s";
 
-    /// <summary>The file /var/cache/shop/crash causes one failure that no value is to blame for.</summary>
-    private const string Shop = """
-        #!/bin/sh
-        [ "$PORT" != Zq7bad ] || exit 3
-        if rm /var/cache/shop/crash 2> /dev/null; then exit 1; fi
-        echo "$PORT" > /var/cache/shop/port
-        exec sleep infinity
-        """;
+    private RollingFleet _fleet = null!;
 
-    private IReadOnlyList<SystemdHost> _hosts = [];
+    private SystemdHost Operator => _fleet.Hosts[0];
 
-    [Test]
-    public void The_table_and_the_status_follow_changes_crashes_a_frozen_host_and_restarts()
+    [OneTimeSetUp]
+    public void Boot()
     {
         if (SystemdCluster.BlockedReason() is { } reason) Assert.Ignore(reason);
-        using var cluster = new SystemdCluster();
-        cluster.Form();
-        _hosts = cluster.Hosts;
-        Install();
-        Confirms(Wait, port: "1");
-        Confirms(Deploy("2"), port: "2");
-
-        // The script ends at the first rejection, and undoes its change.
-        var rejected = Expect(Deploy("Zq7bad"), 1, @"shop\.service +host\d +rejected .*3; changed: PORT");
-        rejected.Out.ShouldContain("kvctl undo");
-        rejected.Out.ShouldNotContain("Zq7bad");
-        Confirms(Wait, port: "2");
-
-        _hosts[1].Run("touch /var/cache/shop/crash");
-        Confirms(Deploy("3"), port: "3");
-        _hosts[1].Run("test ! -e /var/cache/shop/crash");
-
-        // The services confirm the value that another writer puts back, but the script must not succeed.
-        const string Revert = "until [ \"$(kvctl get {shop}/env/PORT)\" = 9 ]; do :; done; kvctl put {shop}/env/PORT 3";
-        Expect($"({Revert}) > /dev/null & {Deploy("9")}", 10, "Confirmed");
-
-        FreezeHost(_hosts[2]);
-        foreach (var host in _hosts)
-        {
-            cluster.AwaitWritable();
-            host.Run("systemctl restart kvd");
-        }
-
-        cluster.AwaitWritable();
-        Confirms(Deploy("5"), port: "5");
-        _hosts.Select(host => host.Run("systemctl show -P NRestarts shop")).ShouldAllBe(restarts => restarts == "0");
+        if (!File.Exists("/usr/bin/gunicorn")) Assert.Ignore("gunicorn is not installed");
+        _fleet = new RollingFleet();
     }
 
-    private static string Deploy(string port, string script = "./deploy.sh") =>
-        $"cd /root; echo PORT={port} > shop.env; KVCTL_TOKEN_FILE=token {script}";
+    [OneTimeTearDown]
+    public void PowerOff() => _fleet?.Dispose();
 
-    private void FreezeHost(SystemdHost host)
-    {
-        host.Run("systemctl kill -s STOP shop kvd");
-        Eventually.Holds(() => _hosts[0].Try("kvctl put {shop}/env/PORT 4").ExitCode == 0, what: "the failover ends");
-        Expect($"{Services} --wait 50s --ignore-lost", 0, "host1 +current\n.*host2 +current\n.*host3 +silent");
-        Expect(Services, 10, "(?s)host3 +silent.*--ignore-lost");
+    [SetUp]
+    public void Reset() => _fleet.Reset();
 
-        // No service has failed, so the script keeps its change.
-        Expect($"sed 's/--wait 1m/--wait 5s/' /root/deploy.sh > /root/brief.sh; {Deploy("6", "sh brief.sh")}", 1, "silent");
-        host.Run("systemctl kill -s CONT shop kvd");
-        Confirms(Wait, port: "6");
-    }
-
-    private void Confirms(string command, string port)
-    {
-        Expect(command, 0, @"DETAIL\n(shop\.service +host\d +current\n){3}Confirmed");
-        _hosts.Select(host => host.Run("cat /var/cache/shop/port")).ShouldAllBe(running => running == port);
-    }
-
-    private ProcessResult Expect(string command, int status, string pattern)
+    [Test]
+    public void A_good_change_stops_one_instance_at_a_time_and_fails_no_request()
     {
         var clock = Stopwatch.StartNew();
-        var result = _hosts[0].Try(command);
-        TestContext.Out.WriteLine($"$ {command}\n{result.Out}({clock.Elapsed.TotalSeconds:F1} s)");
-        result.ExitCode.ShouldBe(status, $"{result}");
-        result.Out.ShouldMatch(pattern);
-        return result;
+        Expect(Operator.Try(RollingFleet.Deploy("good")), 0, Confirmed);
+        Report("good", clock);
+        Arrived("good");
+        _fleet.Requests().Failed.ShouldBe(0);
+        _fleet.Hosts.Select(host => host.Run("cat /var/cache/shop/starts")).ShouldAllBe(starts => starts == "good");
     }
 
-    private void Install()
+    [TestCase("crashes", "exited with 1")]
+    [TestCase("exits", "exited with 0")]
+    [TestCase("sick", "the check exited with 22")]
+    public void A_bad_change_reaches_one_instance_and_is_undone(string mode, string failure)
     {
-        _hosts[0].Run("kvctl put {shop}/env/PORT 1; umask 077; kvctl token create deploy --prefix {shop}/env/ > /root/token");
-        _hosts[0].Install("/root/deploy.sh", new HowTo("keep-configuration-in-git.md")["deploy.sh"], "755");
-        var token = _hosts[0].Run("kvctl token create shop --role read --prefix {shop}/env/");
-        var unit = new HowTo("configure-a-service.md")["shop.service"].Replace(" -- ", " --trial 3s -- ");
-        foreach (var host in _hosts)
-        {
-            host.Install("/etc/kvd/tokens/shop", token, "600");
-            host.Install("/etc/systemd/system/shop.service", unit);
-            host.Install("/usr/bin/shop", Shop, "755");
-            host.Run("systemctl start shop");
-        }
+        var (before, clock) = (Operator.Run("kvctl get {shop}/env/MODE --quorum"), Stopwatch.StartNew());
+        var deploy = Operator.Try(RollingFleet.Deploy(mode));
+        Report(mode, clock);
+        Expect(deploy, 10, $"rejected +{failure}; changed: MODE.*undone\\. 3 services run the previous values\\.\n$");
+        deploy.Out.ShouldMatch(@"behind +waiting for its turn, which host\d has\n");
+        _fleet.Restarted().ShouldHaveSingleItem();
+        Arrived(before);
     }
+
+    [Test]
+    public async Task The_successor_of_a_killed_holder_goes_on()
+    {
+        var deploy = _fleet.Begin(RollingFleet.Deploy("killed"));
+        Holder().Run("systemctl kill -s KILL shop");
+        Expect(await deploy, 0, "Confirmed: 3 services");
+        Arrived("killed");
+    }
+
+    [Test]
+    public async Task A_frozen_holder_halts_the_rollout_until_its_host_has_rebooted()
+    {
+        var deploy = _fleet.Begin(RollingFleet.Deploy("frozen", wait: "25s"));
+        var holder = Holder();
+        holder.Run("systemctl kill -s STOP shop kvd");
+        var other = _fleet.Hosts.First(host => host != holder);
+        Expect(await deploy, 10, $"{holder.Name} has the turn.*kvctl delete '{{shop}}/rollout'.*kvctl undo.*still in place");
+        other.Try("kvctl check").Out.ShouldContain("kvctl delete '{shop}/rollout'");
+        other.Try("kvctl doctor").Out.ShouldContain("wait for their turn");
+        _fleet.Restarted().ShouldBeSubsetOf([holder]);
+
+        // A reboot keeps the machine id, and changes the boot id.
+        holder.Run("systemctl kill -s KILL shop kvd; systemctl stop shop kvd");
+        Eventually.Holds(() => other.Try("kvctl services").Out.Contains("silent", StringComparison.Ordinal));
+        holder.Run("""
+            cat /proc/sys/kernel/random/uuid > /run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+            systemctl start kvd shop
+            """);
+        _fleet.Cluster.AwaitWritable();
+        Expect(Operator.Try(Wait), 0, Confirmed);
+        Arrived("frozen");
+    }
+
+    [Test]
+    public async Task A_rollout_outlasts_the_restart_of_each_node()
+    {
+        var deploy = _fleet.Begin(RollingFleet.Deploy("restarts"));
+        _ = Holder();
+        foreach (var host in _fleet.Hosts)
+        {
+            host.Run("systemctl restart kvd");
+            _fleet.Cluster.AwaitWritable();
+        }
+
+        Expect(await deploy, 0, Confirmed);
+        Arrived("restarts");
+    }
+
+    [Test]
+    public async Task Without_a_majority_no_further_instance_stops()
+    {
+        var deploy = _fleet.Begin(RollingFleet.Deploy("minority", wait: "15s"));
+        var holder = Holder();
+        foreach (var host in _fleet.Hosts.Skip(1)) host.Run("systemctl stop kvd");
+        var restarted = _fleet.Restarted().Union([holder]).ToList();
+        Expect(await deploy, 10, "no majority.*is not undone");
+        _fleet.Restarted().ShouldBeSubsetOf(restarted);
+        foreach (var host in _fleet.Hosts.Skip(1)) host.Run("systemctl start kvd");
+        _fleet.Cluster.AwaitWritable();
+        Expect(Operator.Try(Wait), 0, Confirmed);
+        Arrived("minority");
+    }
+
+    [Test]
+    public async Task Of_two_deploys_at_once_the_later_one_wins_and_neither_undoes_the_other()
+    {
+        var first = _fleet.Begin(RollingFleet.Deploy("one"));
+        _ = Holder();
+        Expect(Operator.Try(RollingFleet.Deploy("two")), 0, Confirmed);
+        Expect(await first, 10, "another writer has changed the keys");
+        Arrived("two");
+    }
+
+    [Test]
+    public async Task A_holder_whose_token_is_revoked_keeps_the_turn_until_it_has_a_new_one()
+    {
+        var deploy = _fleet.Begin(RollingFleet.Deploy("revoked", wait: "20s"));
+        var holder = Holder();
+        Operator.Run($"kvctl token revoke {holder.Name}");
+        Expect(await deploy, 10, $"{holder.Name} has the turn.*still in place");
+        _fleet.Restarted().ShouldBeSubsetOf([holder]);
+        _fleet.GiveToken(holder, holder.Name);
+        Expect(Operator.Try(Wait), 0, Confirmed);
+        Arrived("revoked");
+    }
+
+    private static void Expect(ProcessResult result, int status, string pattern)
+    {
+        result.ExitCode.ShouldBe(status, $"{result}");
+        result.Out.ShouldMatch($"(?s){pattern}");
+    }
+
+    /// <summary>Waits until the first instance of a rollout has restarted.</summary>
+    private SystemdHost Holder() => Eventually.Holds(_fleet.Restarted, hosts => hosts.Length > 0).Single();
+
+    private void Arrived(string mode)
+    {
+        Operator.Run("kvctl get {shop}/env/MODE --quorum").ShouldBe(mode);
+        _fleet.AllServe(mode);
+        _fleet.Requests().FewestServing.ShouldBe(2);
+        Eventually.Holds(() => Operator.Try("kvctl get {shop}/rollout --quorum").ExitCode == 3, what: "the turn is free");
+    }
+
+    private void Report(string mode, Stopwatch clock) =>
+        TestContext.Progress.WriteLine($"deploy '{mode}': {clock.Elapsed.TotalSeconds:F1} s; {_fleet.Requests()}");
 }

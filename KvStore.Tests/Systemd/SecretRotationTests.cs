@@ -146,11 +146,11 @@ internal sealed class SecretRotationTests
         host.Run($"kvctl history enable {{shop}}/; kvctl put {{shop}}/env/PLAIN {Plain}");
         host.Run("kvctl cluster ca > /root/ca.pem");
         host.Run(@"kvctl token create page --role read | sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");
-        var token = host.Run("kvctl token create shop --role read --prefix {shop}/env/");
+        var token = host.Run("kvctl token create shop --prefix {shop}/rollout --read-prefix {shop}/env/");
         host.Install("/etc/kvd/tokens/shop", token, "600");
         host.Run($"cd /root\n{_page["identity.sh"]}");
         host.Install($"{Units}/shop.service", new HowTo("configure-a-service.md")["shop.service"]);
-        host.Install($"{Units}/shop.service.d/age.conf", _page["shop.service.d/age.conf"]);
+        host.Install($"{Units}/shop.service.d/age.conf", _page.Unchecked("shop.service.d/age.conf"));
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Install("/usr/bin/shop", Shop, "755");
         host.Install("/var/log/shop", "", "666");

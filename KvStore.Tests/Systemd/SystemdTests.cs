@@ -249,8 +249,8 @@ internal sealed class SystemdTests
         }
 
         var script = $"#!/bin/sh\necho \"$(id -u) ${{PORT:-none}} $({Values})\" >> /var/log/shop\nexec sleep infinity";
-        Install("shop", script, _ => new HowTo("configure-a-service.md")["shop.service"]);
-        SaveToken("shop", "--role read --prefix {shop}/env/");
+        Install("shop", script, _ => new HowTo("configure-a-service.md").Unchecked("shop.service"));
+        SaveToken("shop", "--prefix {shop}/rollout --read-prefix {shop}/env/");
         host.Install("/var/log/shop", "", "666");
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Run("systemctl start shop");
@@ -260,7 +260,8 @@ internal sealed class SystemdTests
         Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "2", what: "the service restarts");
         host.Run("systemctl stop shop; systemctl show --property Result --property NRestarts shop | sort").ShouldBe("NRestarts=0\nResult=success");
 
-        host.Run("sed -i 's/ --restart-on-change//' /etc/systemd/system/shop.service; systemctl daemon-reload; systemctl start shop");
+        host.Run($"sed -i 's/ --restart-on-change//; s/--rolling.* true//' {Units}/shop.service");
+        host.Run("systemctl daemon-reload; systemctl start shop");
         Eventually.Holds(
             () => host.Try("cat /proc/$(systemctl show --property MainPID --value shop)/comm").Out == "sleep\n",
             what: "the program is the main process");
@@ -292,7 +293,7 @@ internal sealed class SystemdTests
         {
             var unit = unitOf(host);
             host.Install($"{Units}/{service}.service", unit);
-            host.Install(unit.Split('\n').Single(line => line.StartsWith("ExecStart=", StringComparison.Ordinal)).Split(' ')[^1], script, "755");
+            host.Install(unit.Split('\n').Single(line => line.Contains(" -- ", StringComparison.Ordinal)).Split(' ')[^1], script, "755");
         }
     }
 

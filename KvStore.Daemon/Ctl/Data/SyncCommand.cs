@@ -1,9 +1,12 @@
 using System.CommandLine;
 using System.Text;
+using KvStore.Daemon.Ctl.Data.Deploys;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Input;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -12,6 +15,9 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`sync SOURCE PREFIX`: makes the keys under a prefix equal to a directory or an environment file.</summary>
 internal sealed class SyncCommand : CtlCommand
 {
+    private const string Examples = "kvctl sync ./config '{shop}/config/' --prune\n"
+        + "kvctl sync shop.env '{shop}/env/' --wait 2m --undo-on-failure";
+
     private readonly Argument<string> _source = Parameters.Name("SOURCE", "directory, or file of NAME=VALUE lines; - reads those from standard input");
     private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of each key, which ends with a separator such as /");
     private readonly Option<bool> _prune = Parameters.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
@@ -25,23 +31,30 @@ internal sealed class SyncCommand : CtlCommand
         "--strict", "write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets");
     private readonly Option<string?> _message =
         Parameters.Text("--message", "TEXT", "a note for the history, such as a commit id");
+    private readonly Option<bool> _undo = Parameters.Flag(
+        "--undo-on-failure", "with --wait: revert this change if a service that was current fails with it");
     private readonly PlanOptions _plan = new();
+    private readonly RolloutOptions _rollout = new();
 
     private readonly Option<string?> _format = Parameters.Word<string?>(
         "--format", "FORMAT", "for a file: env (default) or dotenv, as for import", "env or dotenv",
         (string word, out string? format) => (format = word) is "env" or "dotenv", otherwise: null);
 
-    public SyncCommand() : base("sync", "make a prefix equal to a directory or an env file", "kvctl sync ./config '{shop}/config/' --prune")
+    public SyncCommand() : base("sync", "make a prefix equal to a directory or an env file", Examples)
     {
         Arguments.Add(_source);
         Arguments.Add(_prefix);
         _format.CompletionSources.Add("env", "dotenv");
         AddOptions(_prune, _exclude, _tracked, _strict, _trim, _plan.Plan, _check, _plan.Diff, _plan.ShowSecrets, _format, _message, _plan.Yes);
+        AddOptions([_rollout.Wait, .. _rollout.Goal, _undo]);
+        Exclusive(_rollout.Wait, _plan.Plan);
+        Exclusive(_rollout.Wait, _check);
     }
 
     public override string Details =>
         "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
-        + "It skips .git, and leaves records with a lease alone.";
+        + "It skips .git, and leaves records with a lease alone. With --wait, the exit status is 0 only if the services are "
+        + "confirmed, as by 'kvctl services', and the keys still equal SOURCE. Otherwise it is 10.";
 
     public override WriteOrigin OriginOf(ParseResult parse)
     {
@@ -54,6 +67,9 @@ internal sealed class SyncCommand : CtlCommand
     {
         var (prefix, prunes) = (RawArguments.ToBytes(parse.GetRequiredValue(_prefix)), parse.GetValue(_prune));
         var (isPlan, asks) = (parse.GetValue(_plan.Plan) || parse.GetValue(_check), !parse.GetValue(_plan.Yes));
+        var (wait, goal) = (parse.GetValue(_rollout.Wait), _rollout.GoalOf(parse, prefix));
+        if (wait is null && _rollout.Goal.Append(_undo).FirstOrDefault(IsGiven) is { } option)
+            throw new UsageException($"{option.Name} works only with --wait, such as --wait 2m");
 
         // The keys of etcd need not begin with a separator.
         if (prunes || !EtcdKeys.Prefix.SequenceEqual(prefix)) KeyPrefix.RequireSeparator(prefix);
@@ -71,13 +87,32 @@ internal sealed class SyncCommand : CtlCommand
         await Confirmation.WarnAsync(context, KeyPrefix.GapOf(prefix), asks && !isPlan);
 
         context.RetryBriefly();
-        await using var client = await context.ConnectAsync();
-        var plan = new KeyPlan(_plan.DetailOf(parse, context));
-        await plan.ScanAsync(client, prefix, context);
-        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
-        if (prunes) await source.ProtectAsync(plan);
-        writes.AddRange(plan.End(prunes));
-        var code = await new PlanRun(client, plan, prefix, context) { IsPlan = isPlan, Asks = asks }.RunAsync(writes);
+        await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
+        var (plan, writes) = await CompareAsync(client, _plan.DetailOf(parse, context));
+        var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
+        if (parse.GetValue(_undo) && writes.Count > 0) await deploy!.PrepareUndoAsync(plan);
+        var run = new PlanRun(client, plan, prefix, context)
+        {
+            IsPlan = isPlan,
+            Asks = asks,
+            Sequel = deploy is null ? null : deploy.FinishAsync,
+        };
+        var code = await run.RunAsync(writes);
         return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
+
+        bool IsGiven(Option option) => parse.GetResult(option) is { Implicit: false };
+
+        async Task<bool> EqualsSourceAsync() =>
+            await CompareAsync(client, PlanDetail.Counts) is ({ Counts.Skipped: 0 }, []);
+
+        async Task<(KeyPlan Plan, List<WriteOperation> Writes)> CompareAsync(KvClient client, PlanDetail detail)
+        {
+            var plan = new KeyPlan(detail);
+            await plan.ScanAsync(client, prefix, context);
+            List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+            if (prunes) await source.ProtectAsync(plan);
+            writes.AddRange(plan.End(prunes));
+            return (plan, writes);
+        }
     }
 }

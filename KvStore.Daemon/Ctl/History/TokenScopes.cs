@@ -11,7 +11,7 @@ internal static class TokenScopes
     /// <exception cref="KvException">A request has failed, or none of those prefixes has a history.</exception>
     public static async Task<List<ReadOnlyMemory<byte>>> UnderAsync(byte[] prefix, KvClient client, CtlContext context)
     {
-        if (await OwnTokenAsync(client, context) is not { } token || token.Covers(prefix, writes: false)) return [];
+        if (await context.OwnTokenAsync(client) is not { } token || token.Covers(prefix, writes: false)) return [];
         var own = token.Prefixes.Where(one => one.Span.StartsWith(prefix)).Distinct(KeyComparer.Instance).ToList();
         var reader = await client.HistoryReaderAsync(context.Interrupted);
         var scopes = new List<ReadOnlyMemory<byte>>();
@@ -22,14 +22,5 @@ internal static class TokenScopes
         }
 
         return scopes.Count > 0 || own.Count == 0 ? scopes : throw KeyHistoryReader.NotEnabled(own[0].Span);
-    }
-
-    private static async Task<AccessToken?> OwnTokenAsync(KvClient client, CtlContext context)
-    {
-        var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-        if (context.Settings.Credentials is null || topology.Level.Trial < FeatureLevel.OwnToken) return null;
-        var request = new OtherRequest(FrameType.Tokens, OwnTokenRequest.Encode, isRepeatable: true);
-        var reply = await client.AskAsync(Target.AnyNode, request, TokensReply.Decode, default, context.Interrupted);
-        return reply.Tokens is [var own] ? own : null;
     }
 }

@@ -37,7 +37,6 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     public async Task<bool> AcquireAsync(byte[]? value, bool waitsForPlainRecord)
     {
         Blocker = null;
-        using var standby = LockWaits.Announce(context.Streams.Environment);
         _client ??= await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
         _status.Show($"waiting for the lock {_name}");
         var options = new LockOptions

@@ -1,7 +1,9 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Checks;
 using KvStore.Daemon.Input;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Services;
@@ -11,20 +13,22 @@ internal sealed class RegisterCommand : CtlCommand
 {
     private readonly Argument<string[]> _pairs = Parameters.Operands("KEY VALUE", "the records; each value is taken literally");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the records outlive");
+    private readonly Option<string?> _check = HealthCheck.Option("keep the records only");
     private readonly KeyEncoding _keyBase64 = new("each KEY is");
     private readonly Option<bool> _valueBase64 = Parameters.Flag("--value-base64", "each VALUE is base64-encoded");
 
     public RegisterCommand() : base("register", "keep records while a command runs", "kvctl register web/host1 10.0.0.7:8080 -- /usr/bin/web")
     {
         Arguments.Add(_pairs);
-        AddOptions(_ttl, _keyBase64, _valueBase64);
+        AddOptions(_ttl, _check, _keyBase64, _valueBase64);
     }
 
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
         "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. A record is written whenever its "
-        + "key has none, and never replaces another. This is no health check. The exit status is that of CMD.";
+        + "key has none, and never replaces another. --check runs every 2s, and three failures in a row delete "
+        + "the records. The exit status is that of CMD.";
 
     public override bool IsService => true;
 
@@ -34,11 +38,55 @@ internal sealed class RegisterCommand : CtlCommand
     {
         var records = Records(parse);
         var command = context.Settings.Child ?? throw new UsageException("'register' needs -- CMD: the command whose lifetime the records share");
-        await using var registration = new Registration(context, records, parse.GetValue(_ttl));
-        await registration.StartAsync();
-        var options = new ChildOptions { Stop = registration.Refused, StopTimeout = ChildOptions.UsualStopTimeout };
-        var exit = await ChildProcess.RunAsync(command, options, context);
-        return registration.Refusal is { } refusal ? throw refusal.As(Outcome.None) : exit.OwnCode;
+        Registration Create() => new(context, records, parse.GetValue(_ttl));
+        var (exit, refusal) = HealthCheck.Of(parse.GetValue(_check), context) is { } check
+            ? await RunCheckedAsync(command, new CheckedRegistration(check, Create, context), context)
+            : await RunAsync(command, Create(), context);
+        return refusal is null ? exit.OwnCode : throw refusal.As(Outcome.None);
+    }
+
+    private static async Task<(ChildExit, KvException? Refusal)> RunAsync(
+        ChildCommand command, Registration registration, CtlContext context)
+    {
+        await using (registration)
+        {
+            await registration.StartAsync();
+            var options = new ChildOptions
+            {
+                Stop = registration.Refused,
+                StopTimeout = ChildOptions.UsualStopTimeout,
+                OnEnded = registration.Withdraw,
+            };
+            return (await ChildProcess.RunAsync(command, options, context), registration.Refusal);
+        }
+    }
+
+    /// <summary>The records go as soon as kvctl is told to stop, so that a load balancer can drain the program.</summary>
+    private static async Task<(ChildExit, KvException? Refusal)> RunCheckedAsync(
+        ChildCommand command, CheckedRegistration registration, CtlContext context)
+    {
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
+        using var refused = new CancellationTokenSource();
+        var keeping = Task.FromResult<KvException?>(null);
+        var options = new ChildOptions
+        {
+            Stop = refused.Token,
+            StopTimeout = ChildOptions.UsualStopTimeout,
+            OnStarted = _ => keeping = Task.Run(KeepAsync),
+            OnEnded = () => _ = ended.CancelAsync(),
+        };
+        var running = ChildProcess.RunAsync(command, options, context);
+        await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ended.CancelAsync();
+        var refusal = await keeping;
+        return (await running, refusal);
+
+        async Task<KvException?> KeepAsync()
+        {
+            var refusal = await registration.RunAsync(ended.Token);
+            if (refusal is not null) await refused.CancelAsync();
+            return refusal;
+        }
     }
 
     private WriteOperation[] Records(ParseResult parse)

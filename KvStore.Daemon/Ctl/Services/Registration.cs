@@ -30,6 +30,12 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
 
     public KvException? Refusal { get; private set; }
 
+    /// <summary>Whether all records are in the cluster.</summary>
+    public bool IsComplete => Array.TrueForAll(_problems, known => known is null);
+
+    /// <inheritdoc cref="ServiceStatus.Say"/>
+    public void Say(string status) => _status.Say(status);
+
     /// <summary>Waits for the first attempt, so that a mistake shows before the command starts. An outage only delays it by the timeout.</summary>
     /// <exception cref="KvException">The cluster has refused a record, and would do so again.</exception>
     public async Task StartAsync()
@@ -47,6 +53,9 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
             await _firstAttempt.Task;
         }
     }
+
+    /// <summary>Begins to delete the records. The descendants of a command may take long to end.</summary>
+    public void Withdraw() => _ = _stop.CancelAsync();
 
     public async ValueTask DisposeAsync()
     {
@@ -150,7 +159,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
             {
                 _status.Say($"registering {ServiceStatus.Text(records[first].Key)}: {_problems[first]}");
             }
-            else if (Array.TrueForAll(_problems, known => known is null))
+            else if (IsComplete)
             {
                 // Several keys may be words of the command, before a misplaced `--`.
                 var registered = $"registered {string.Join(", ", records.Select(record => ServiceStatus.Text(record.Key)))}";

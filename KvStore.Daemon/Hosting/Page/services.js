@@ -72,7 +72,7 @@ const refresh = async (prefix, key, signal) => {
   try {
     const answer = await services(key ?? prefix, signal);
     const rows = answer.services.filter(row => key === null || watches(row, key));
-    draw(rows, answer.blockers.flatMap(noteOf), rows.some(row => row.state !== 'stopped'));
+    draw(rows, [...answer.blockers.flatMap(noteOf), ...answer.halts ?? []], rows.some(row => row.state !== 'stopped'));
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
@@ -115,12 +115,13 @@ const lineOf = (what, rows) => {
 export const followServiceProblems = async signal => {
   while (session.identity && !signal.aborted) {
     const began = performance.now();
-    const rows = (await services('', signal).catch(() => null))?.services ?? [];
+    const { services: rows = [], halts = [] } = await services('', signal).catch(() => ({}));
     if (signal.aborted) return;
     const [failed, lost] = [rows.filter(row => row.failed), rows.filter(row => row.lost)];
     $('service-problems').className = `${failed.length > 0 ? 'critical' : 'degraded'} edged`;
-    $('service-problems').hidden = failed.length + lost.length === 0;
-    show($('service-problems'), ...[lineOf('Failed services', failed), lineOf('Lost services', lost)].flat());
+    $('service-problems').hidden = failed.length + lost.length + halts.length === 0;
+    show($('service-problems'), ...[lineOf('Failed services', failed), lineOf('Lost services', lost)].flat(),
+      ...halts.map(halt => make('p', {}, halt)));
     await pause(idleMs + 4 * (performance.now() - began));
   }
 };

@@ -51,6 +51,8 @@ _kvctl() {
         --offset) return ;;
         --exclude) return ;;
         --message) return ;;
+        --wait) return ;;
+        --service) return ;;
         --only) return ;;
         --since) return ;;
         --keep) return ;;
@@ -59,14 +61,14 @@ _kvctl() {
         --to) return ;;
         --env) _kvctl_offer keys; return ;;
         --allow) return ;;
-        --wait) return ;;
         --settle) return ;;
         --stop-timeout) return ;;
         --fallback) return ;;
         --trial) return ;;
+        --check) return ;;
+        --rolling) _kvctl_offer keys; return ;;
         --from) return ;;
         --max-memory) return ;;
-        --service) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -110,7 +112,7 @@ _kvctl() {
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --show-secrets --format --message --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'sync') words='--prune --exclude --tracked --strict --trim --plan --check --diff --show-secrets --format --message --yes --wait --min --service --ignore-lost --undo-on-failure --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'copy') words='--only --overwrite --if-absent --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --show-secrets --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -126,11 +128,11 @@ _kvctl() {
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --check --rolling --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'watch') asks=keys words='--key --keys-only --from --settle --rolling --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'services') asks=keys words='--wait --min --service --ignore-lost --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'register') asks=keys words='--ttl --check --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster') words='init join invite replace leave rebalance rebuild recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster init') words='--size --partitions --address --secured --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -191,7 +193,7 @@ _kvctl() {
         'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'help') words='add batch bench check cluster completion conflicts copy delete doctor du edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema services snapshot sync token top undo version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.accept/1 kvd.activity/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.command/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.deleted/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.services/1 kvd.sizes/1 kvd.snapshot-chain/1 kvd.snapshot-copy/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.undo-plan/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.activity/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.command/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.deleted/1 kvd.deploy/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.services/1 kvd.sizes/1 kvd.snapshot-chain/1 kvd.snapshot-copy/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.undo-plan/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

@@ -43,6 +43,8 @@ _kvctl() {
         --offset) return ;;
         --exclude) return ;;
         --message) return ;;
+        --wait) return ;;
+        --service) return ;;
         --only) return ;;
         --since) return ;;
         --keep) return ;;
@@ -51,14 +53,14 @@ _kvctl() {
         --to) return ;;
         --env) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --allow) return ;;
-        --wait) return ;;
         --settle) return ;;
         --stop-timeout) return ;;
         --fallback) return ;;
         --trial) return ;;
+        --check) return ;;
+        --rolling) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --from) return ;;
         --max-memory) return ;;
-        --service) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -318,6 +320,11 @@ _kvctl() {
             '--format:for a file\: env (default) or dotenv, as for import'
             '--message:a note for the history, such as a commit id'
             '--yes:do not ask on a terminal'
+            '--wait:wait up to this long until each service has confirmed the current values'
+            '--min:require at least this many services (default 1)'
+            '--service:judge and count only this unit, or this program outside a unit; may be repeated'
+            '--ignore-lost:ignore services that have exited or not reported for 15 s'
+            '--undo-on-failure:with --wait\: revert this change if a service that was current fails with it'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -527,6 +534,8 @@ _kvctl() {
             '--stop-timeout:the time from SIGTERM to SIGKILL (default 30s)'
             '--fallback:keep the last good values in this file, and use them in an outage or after a bad change'
             '--trial:how long CMD must run before its values count as good (default 10s)'
+            '--check:after --trial, count the values as good only when this shell command succeeds within 5s'
+            '--rolling:restart CMD on one host at a time; the instances take turns through this key'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -540,6 +549,7 @@ _kvctl() {
             '--keys-only:leave out the values; CMD reads them as empty'
             '--from:print every change from this revision on (inclusive) instead of the current records, and never skip one. Only for keys under {etcd}. A plain number is an etcd revision'
             '--settle:run CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
+            '--rolling:after a change, run CMD on one host at a time; the instances take turns through this key'
             '--max-memory:fail if the watched records need more memory than this (default\: 256MiB)'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
@@ -579,6 +589,7 @@ _kvctl() {
             ) ;;
         'register') asks=keys offers=(
             '--ttl:time to live of the lease\: how long the records outlive a host that has died (default 15s)'
+            '--check:keep the records only when this shell command succeeds within 5s'
             '--key-base64:each KEY is base64-encoded'
             '--value-base64:each VALUE is base64-encoded'
             '--help:show help'
@@ -1332,6 +1343,7 @@ _kvctl() {
             'kvd.count/1'
             'kvd.delete/1'
             'kvd.deleted/1'
+            'kvd.deploy/1'
             'kvd.doctor/1'
             'kvd.drain/1'
             'kvd.error/1'

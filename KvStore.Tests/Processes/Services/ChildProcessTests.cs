@@ -125,6 +125,19 @@ internal sealed class ChildProcessTests : ServiceFixture
     }
 
     [Test]
+    public void A_stop_deregisters_and_reports_before_the_descendants_have_ended()
+    {
+        string[] stubborn = ["--", "sh", "-c", "(trap '' TERM; echo running; exec sleep 600); true"];
+        using var registered = Start(["register", Key, "up", .. stubborn]).Prints("running");
+        using var service = Start(["exec", "--env", $"{Key}/", "--restart-on-change", .. stubborn]).Prints("running");
+        registered.Signal(SigTerm);
+        service.Signal(SigTerm);
+        WaitForValue(Key, null);
+        Eventually.Holds(() => Run("services", $"{Key}/").Out.Contains(" stopped ", StringComparison.Ordinal));
+        (registered.IsRunning, service.IsRunning).ShouldBe((true, true));
+    }
+
+    [Test]
     public void A_stop_kills_a_descendant_after_the_stop_timeout_and_says_so()
     {
         using var service = Start(

@@ -59,6 +59,34 @@ internal sealed class FallbackTests
     }
 
     [Test]
+    public void A_job_that_has_outlasted_a_trial_is_not_repeated_when_it_gets_shorter()
+    {
+        const string Job = "echo start $A; [ $A = 2 ] || read line";
+        using var first = Start(script: Job);
+        Eventually.Holds(() => File.Exists($"{_path}.command"));
+        first.Type("\n");
+        first.End().ExitCode.ShouldBe(0);
+        Put("A", "2");
+        using var second = Start(trial: "1h", Job);
+        (second.End().ExitCode, second.Out).ShouldBe((0, "start 2\n"));
+    }
+
+    [TestCase("$LOCK & exec sleep 600", false)]
+    [TestCase("$LOCK & sleep 600", false)]
+    [TestCase("echo starting; $LOCK 2>&1 | cat", true)]
+    [TestCase("exec kvctl register lock/up-$$ 1 -- $LOCK", true)]
+    public void Only_a_command_that_does_nothing_but_wait_for_a_lock_is_a_standby(string script, bool isStandby)
+    {
+        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
+        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x").Prints("held");
+        using var service = BackgroundProcess.Kvctl(
+            token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "3s", "--",
+            "sh", "-c", script.Replace("$LOCK", $"kvctl lock {key} -- sleep 600", StringComparison.Ordinal));
+        var table = Eventually.Holds(() => _cluster.Operate("services", Prefix).Out, text => Regex.IsMatch(text, @"\nsh +\S+ +current"));
+        (table.Contains("standby", StringComparison.Ordinal), Saved).ShouldBe((isStandby, isStandby ? null : "1"));
+    }
+
+    [Test]
     public void An_override_that_was_empty_at_the_start_may_become_empty_again()
     {
         using var service = BackgroundProcess.Kvctl(

@@ -59,16 +59,36 @@ internal sealed class FailureTests
         Judge(s_goal, (run with { Process = run.Process with { Unit = unit } }, 20)).IsConfirmed.ShouldBe(isStray);
     }
 
-    [TestCase(5, null, false, Description = "a restart may still come")]
-    [TestCase(7, null, true)]
+    [TestCase(11, null, false, Description = "a restart may still come")]
+    [TestCase(13, null, true)]
     [TestCase(60, ServiceState.Trial, false, Description = "the successor may pass")]
     [TestCase(2, ServiceState.Exited, true)]
     [TestCase(2, ServiceState.Stopped, true, Description = "the successor has exited with 0")]
     public void A_failure_ends_a_wait_unless_a_restart_may_help(int seconds, ServiceState? successor, bool isFinal)
     {
         List<(ServiceReport, int)> reports = [(Run(1, ServiceState.Exited, Passed | Failed), seconds)];
-        if (successor is { } state) reports.Add((Run(2, state, ServiceMarks.None), 0));
+        if (successor is { } state) reports.Add((Run(2, state, ServiceMarks.None) with { Reason = "exited" }, 0));
         new Rollout(s_goal, 0).Judge(Reply([.. reports]), seconds * 1_000).IsFinal.ShouldBe(isFinal);
+    }
+
+    [TestCase("", 20_000, true)]
+    [TestCase("", 0, false, Description = "it ran before the failure")]
+    [TestCase("shop.service", 20_000, false)]
+    public void The_successor_of_a_container_has_another_host_name(string unit, int startedMs, bool isConfirmed)
+    {
+        var (failed, next) = (Run(1, ServiceState.Exited, Failed), Run(2, ServiceState.Current, Passed));
+        failed = failed with { Process = failed.Process with { Unit = unit } };
+        next = next with { Process = next.Process with { Unit = unit, Host = "pod-b", StartedMs = startedMs } };
+        Judge(s_goal with { IgnoresLost = true }, (failed, 30), (next, 0)).IsConfirmed.ShouldBe(isConfirmed);
+    }
+
+    [Test]
+    public void A_holder_of_release_0_6_confirms_a_standby()
+    {
+        var (holder, standby) = (Reports.Of(2, "a/"), Run(1, ServiceState.Current, ServiceMarks.IsStandby | ServiceMarks.IsNested));
+        holder = holder with { Process = holder.Process with { Program = "kvctl" } };
+        standby = standby with { Process = standby.Process with { Program = "billing" } };
+        Judge(s_goal with { MinServices = 3 }, (holder, 0), (standby, 0)).IsConfirmed.ShouldBeTrue();
     }
 
     [TestCase("app.east.example", "app.west.example", false, false, false)]
@@ -104,13 +124,36 @@ internal sealed class FailureTests
         Judge(s_goal, (crashed, 30), (next, 0)).IsConfirmed.ShouldBe(replaces);
     }
 
-    [TestCase("shop", true)]
-    [TestCase("billing", false)]
-    public void A_standby_is_confirmed_only_beside_a_process_that_runs_its_program(string program, bool isConfirmed)
+    [TestCase("billing", "a", true)]
+    [TestCase("billing", "b", false)]
+    [TestCase("web", "a", false)]
+    public void A_standby_is_confirmed_only_beside_a_holder_of_its_lock_with_its_program(string program, string key, bool isConfirmed)
     {
         var standby = Run(1, ServiceState.Current, Passed | ServiceMarks.IsStandby);
-        var verdict = Judge(s_goal with { MinServices = 2 }, (standby with { Process = standby.Process with { Program = program } }, 0));
-        verdict.IsConfirmed.ShouldBe(isConfirmed);
+        var holder = Reports.Of(2, "a/").Next(Passed);
+        Judge(s_goal, (Under(standby, "billing", new("a", IsWaiting: true)), 0), (Under(holder, program, new(key, false)), 0))
+            .IsConfirmed.ShouldBe(isConfirmed);
+
+        static ServiceReport Under(ServiceReport report, string program, LockUse use) =>
+            report with { Process = report.Process with { Program = program }, Reason = $"{use}" };
+    }
+
+    [TestCase(18, true, false)]
+    [TestCase(18, false, true, Description = "the records have changed since")]
+    [TestCase(61, true, true)]
+    public void The_successor_of_an_early_crash_must_run_for_a_minute(int seconds, bool isLatest, bool isConfirmed)
+    {
+        var (crashed, next) = (Run(1, ServiceState.Exited, Passed), Run(2, ServiceState.Current, Passed));
+        next = next with { TimeMs = next.Process.StartedMs + (seconds * 1_000) };
+        Judge(s_goal, (isLatest ? crashed : Outdated(crashed), seconds + 5), (next, 0)).IsConfirmed.ShouldBe(isConfirmed);
+    }
+
+    [Test]
+    public void A_confirmed_process_that_misses_a_report_holds_the_wait_up()
+    {
+        var (rollout, report) = (new Rollout(s_goal, 0), Run(1, ServiceState.Current, Passed));
+        rollout.Judge(Reply((report, 0)), 2_000).IsConfirmed.ShouldBeTrue();
+        rollout.Judge(Reply((report, 7)), 9_000).Problems.ShouldBe([RolloutProblem.Pending]);
     }
 
     [TestCase("shop.service", null, "Confirmed: 1 service")]

@@ -41,6 +41,10 @@ internal static class PlantedSources
         text.Append($"    private static readonly string On = System.Environment.GetEnvironmentVariable(\"{Variable}\") ?? \"\";\n");
         text.Append(
             "    /// <summary>What a bug needs to know where it cannot be seen.</summary>\n    [System.ThreadStatic]\n    public static long WallMs;\n");
+        text.Append(
+            "    private static readonly System.Runtime.CompilerServices.ConditionalWeakTable<object, HashSet<string>> Notes = new();\n"
+            + "    /// <summary>What a bug remembers for an object.</summary>\n"
+            + "    public static HashSet<string> NotesOf(object owner) => Notes.GetOrCreateValue(owner);\n");
         foreach (var bug in bugs) text.Append($"    public static readonly bool {bug.Identifier} = On == \"{bug.Name}\";\n");
         return text.Append("}\n").ToString();
     }

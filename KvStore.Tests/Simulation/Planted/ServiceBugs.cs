@@ -13,7 +13,7 @@ internal static class ServiceBugs
     public static IReadOnlyList<PlantedBug> All =>
     [
         InFleet("failure-becomes-loss", NeverFalse, $"{Services}/Rollout.cs",
-            "received.Report.Has(ServiceMarks.HasFailed)\n        && JudgedOf(received).Any()", "IsRunning(received)"),
+            "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)", "IsRunning(received) && IsAboutLatest(received)"),
         InFleet("any-successor-ends-failure", NeverFalse, $"{Services}/Successors.cs", "passed.Follow(old)", "any.Follow(old)"),
         InFleet("clean-exit-is-no-failure", NeverFalse, Choice, "isChanged && !_state.HasPassed", "isChanged && exit.IsFailure"),
         InFleet("down-between-attempts", "a failed program returns to its copy at once", Choice,

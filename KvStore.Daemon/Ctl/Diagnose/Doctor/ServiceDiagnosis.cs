@@ -5,7 +5,7 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 
-/// <summary>Finds the services that have rejected their values, cannot save them, hold them back, or are lost.</summary>
+/// <summary>Finds the services that have rejected their values, cannot save them, wait for them, or are lost.</summary>
 internal static class ServiceDiagnosis
 {
     private const int MaxNames = 3;
@@ -42,6 +42,16 @@ internal static class ServiceDiagnosis
             yield return new(
                 $"Services whose command has held back a change for over a minute: {stalled}",
                 "If the command hangs, end it on that host, and limit its time with 'timeout'.", IsRemark: true);
+        if (NamesOf(services.AwaitingTurn) is { } waiting)
+        {
+            var holders = NamesOf(services.WithTurn) is { } names ? $". Services that have the turn: {names}" : "";
+            yield return new(
+                $"Services that wait for their turn in a rollout: {waiting}{holders}",
+                "'kvctl services' shows the progress.", IsRemark: true);
+        }
+
+        foreach (var halt in services.Halts.Take(MaxNames))
+            yield return new(halt, "The waiting services keep their old values until then.", IsRemark: true);
         if (NamesOf(services.Unsaved) is { } unsaved)
             yield return new(
                 $"Services that cannot write their fallback files: {unsaved}",

@@ -36,8 +36,8 @@ internal sealed record ChildOptions
     /// <summary>Whether descendants in a session of their own may outlive the command and kvctl.</summary>
     public bool SparesDaemons { get; init; }
 
-    /// <summary>Is called on another thread when the command's process exists.</summary>
-    public Action? OnStarted { get; init; }
+    /// <summary>Is called on another thread when the command's process exists, with its pid.</summary>
+    public Action<int>? OnStarted { get; init; }
 
     /// <summary>Is called on another thread when that process has ended. Its descendants may still run.</summary>
     public Action? OnEnded { get; init; }
@@ -150,7 +150,7 @@ internal static class ChildProcess
         if (Standby.OwnsWatchdog(context.Streams.Environment)) Set(variables, (Standby.WatchdogPidVariable, null));
         var spawn = Guard.For(
             [.. command.Words.Select(RawArguments.ToBytes)], variables, channel, DeadlineNs(options),
-            (int?)input?.SafeFileHandle.DangerousGetHandle());
+            input is null ? [] : [((int)input.SafeFileHandle.DangerousGetHandle(), 0)]);
         return spawn.Start(out var guard) is var error and not 0
             ? throw new CannotRunException($"cannot run '{command.Name}': {Marshal.GetPInvokeErrorMessage(error)}", ExitCode.CannotRun)
             : guard;
@@ -175,7 +175,8 @@ internal static class ChildProcess
         }
     }
 
-    private static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
+    /// <summary>Returns the environment of a command: that of kvctl, with these variables.</summary>
+    public static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
     {
         var variables = ChildEnvironment.Variables();
         foreach (var (name, value) in context.Settings.Inherited) Set(variables, (name, value));
@@ -234,14 +235,12 @@ internal static class ChildProcess
         GuardChannel channel, int guard, ChildOptions options, Suspension? suspension, Action onKilling)
     {
         GuardMessage report;
-        while (true)
+        while (!(report = channel.Receive(waits: true)!.Value).IsLast)
         {
-            report = channel.Receive(waits: true)!.Value;
             if (report.Kind == GuardMessageKind.Stopped) suspension?.Follow((int)report.Value);
-            else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke();
+            else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke((int)report.Value);
             else if (report.Kind == GuardMessageKind.CommandEnded) options.OnEnded?.Invoke();
             else if (report.Kind == GuardMessageKind.KillingDescendants) onKilling();
-            else break;
         }
 
         while (Wait(guard, out _, 0) < 0 && Marshal.GetLastPInvokeError() == InterruptedCall) continue;

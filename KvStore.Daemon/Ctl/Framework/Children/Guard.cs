@@ -68,7 +68,10 @@ internal sealed unsafe class Guard
     public static bool IsCalled(string[] args) => args is [Verb, _, _, _, ..] && Name.SequenceEqual(ChildEnvironment.OwnStrings("cmdline")[0]);
 
     /// <summary>Returns how to start a guard. Its signals are blocked from the start, so that no thread of its runtime ever takes one.</summary>
-    public static Spawn For(IReadOnlyList<byte[]> command, IReadOnlyList<byte[]> variables, GuardChannel channel, long deadlineNs, int? input)
+    /// <param name="streams">Descriptors that replace standard streams.</param>
+    public static Spawn For(
+        IReadOnlyList<byte[]> command, IReadOnlyList<byte[]> variables, GuardChannel channel, long deadlineNs,
+        params (int Here, int There)[] streams)
     {
         string[] own = [Verb, channel.Descriptor.ToString(CultureInfo.InvariantCulture), deadlineNs.ToString(CultureInfo.InvariantCulture)];
         var kept = (channel.Descriptor, channel.Descriptor);
@@ -77,7 +80,7 @@ internal sealed unsafe class Guard
         return new Spawn("/proc/self/exe"u8.ToArray(), [Name.ToArray(), .. own.Select(Encoding.ASCII.GetBytes), .. command], variables)
         {
             Blocked = SignalSet.Of(SigHup, SigInt, SigQuit, SigUsr1, SigUsr2, SigAlrm, SigTerm, SigChld, SigTstp, SigTtin, SigTtou),
-            Descriptors = input is { } file ? [kept, (file, 0)] : [kept],
+            Descriptors = [kept, .. streams],
         };
     }
 
@@ -117,7 +120,7 @@ internal sealed unsafe class Guard
         if (spawn.Start(out _command) is var error and not 0) return new GuardMessage(GuardMessageKind.NotStarted, error);
         KillAtOwnDeath(spawn.HasOwnGroup ? -_command : _command);
         _ = StartSession();
-        _channel.Send(new GuardMessage(GuardMessageKind.CommandStarted));
+        _channel.Send(new GuardMessage(GuardMessageKind.CommandStarted, _command));
         while (true)
         {
             ReadSignals();

@@ -38,7 +38,7 @@ internal enum GuardMessageKind : long
     /// <summary>From the guard, on a terminal: the command, which has this pid, has stopped.</summary>
     Stopped,
 
-    /// <summary>From the guard: the command's process exists.</summary>
+    /// <summary>From the guard: the command's process exists, and has this pid.</summary>
     CommandStarted,
 
     /// <summary>From the guard: the command's own process has ended. Its descendants may still run.</summary>
@@ -49,7 +49,12 @@ internal enum GuardMessageKind : long
 }
 
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct GuardMessage(GuardMessageKind Kind, long Value = 0);
+internal readonly record struct GuardMessage(GuardMessageKind Kind, long Value = 0)
+{
+    /// <summary>Whether the guard sends nothing after it.</summary>
+    public bool IsLast => Kind is GuardMessageKind.Closed or GuardMessageKind.Ended or GuardMessageKind.EndedEarly
+        or GuardMessageKind.Expired or GuardMessageKind.NotStarted;
+}
 
 /// <summary>One end of the socket pair between kvctl and its <see cref="Guard"/>. The kernel closes it when its process dies.</summary>
 internal sealed unsafe class GuardChannel(int descriptor) : IDisposable

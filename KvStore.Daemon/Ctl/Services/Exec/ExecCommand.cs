@@ -2,6 +2,8 @@ using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Checks;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
@@ -30,9 +32,11 @@ internal sealed class ExecCommand : CtlCommand
         "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
     private readonly Option<TimeSpan?> _trial = Parameters.Duration(
         "--trial", "how long CMD must run before its values count as good (default 10s)");
+    private readonly Option<string?> _check = HealthCheck.Option("after --trial, count the values as good only");
+    private readonly Option<string?> _rolling = RollingOption.Create("restart CMD");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
-        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial);
+        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial, _check, _rolling);
 
     public override string ChildUsage => ChildCommand.Usage;
 
@@ -52,14 +56,16 @@ internal sealed class ExecCommand : CtlCommand
         var (allowed, restarts) = (parse.GetValue(_allowed) ?? [], parse.GetValue(_restart));
         if (allowed.FirstOrDefault(name => !EnvironmentSyntax.IsName(name)) is { } wrong)
             throw new UsageException($"--allow: '{wrong}' is not the name of one variable");
-        foreach (var option in (Option<TimeSpan?>[])[_settle, _stopTimeout, _trial])
-            if (!restarts && parse.GetValue(option) is not null)
+        foreach (var option in (Option[])[_settle, _stopTimeout, _trial, _check, _rolling])
+            if (!restarts && parse.GetResult(option) is { Implicit: false })
                 throw new UsageException($"{option.Name} works only with {_restart.Name}");
 
         if (prefixes.Contains("")) context.Say("kvctl: --env is empty, so it covers all keys");
         byte[][] keys = [.. prefixes.Select(RawArguments.ToBytes)];
         if (!restarts) return await RunProgramAsync(parse, keys, reporter: null, context);
         ServiceSource[] sources = [.. keys.Select(prefix => new ServiceSource(prefix))];
+        _ = RollingOption.KeyOf(parse.GetValue(_rolling), sources);
+        _ = HealthCheck.Of(parse.GetValue(_check), context);
         return await ReportedRun.RunAsync(
             sources, context, reporter => RunProgramAsync(parse, keys, reporter, context));
     }
@@ -79,7 +85,7 @@ internal sealed class ExecCommand : CtlCommand
 
         // Without restarts, kvctl will not be there to see the end of a trial.
         var trial = reporter is null ? TimeSpan.Zero : parse.GetValue(_trial) ?? s_usualTrial;
-        var choice = new ValueChoice(trial, Random.Shared);
+        var choice = new ValueChoice(trial, Random.Shared) { HasCheck = parse.GetValue(_check) is not null };
         var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
         try
         {
@@ -131,8 +137,14 @@ internal sealed class ExecCommand : CtlCommand
             new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, supply.Fallback));
         await using var watches = new FollowerGroup([.. followers], context.Interrupted);
         using var wakeup = new Wakeup();
-        using var locks = new LockWaits(wakeup.Set);
-        var restarter = new Restarter(command, supply, watches, locks, wakeup, reporter, context);
+        await using var turn = RollingOption.KeyOf(parse.GetValue(_rolling), sources: []) is { } key
+            ? new TurnKeeper(key, reporter, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context)
+            : null;
+        var restarter = new Restarter(command, supply, watches, wakeup, reporter, context)
+        {
+            Turn = turn,
+            Check = HealthCheck.Of(parse.GetValue(_check), context),
+        };
         var exit = await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
         return exit.OwnCode;
     }

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Checks;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -13,10 +15,10 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// Runs a command, and restarts it when its variables have changed. An outage, a refused record or an emptied prefix
 /// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
-/// <param name="wakeup">Is set when <paramref name="locks"/> has news.</param>
+/// <param name="wakeup">Is set when the turn or a check has news.</param>
 internal sealed class Restarter(
-    ChildCommand command, ValueSupply supply, FollowerGroup watches, LockWaits locks, Wakeup wakeup,
-    ServiceReporter reporter, CtlContext context)
+    ChildCommand command, ValueSupply supply, FollowerGroup watches, Wakeup wakeup, ServiceReporter reporter,
+    CtlContext context)
 {
     /// <summary>How often the status gets the copy's new age.</summary>
     private static readonly TimeSpan s_refreshPause = TimeSpan.FromMinutes(1);
@@ -24,18 +26,33 @@ internal sealed class Restarter(
     /// <summary>No watch tells of the end of a restore, so a start that waits for it asks this often.</summary>
     private static readonly TimeSpan s_restorePause = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often the report gets the time that is left of a trial.</summary>
-    private static readonly TimeSpan s_trialPause = TimeSpan.FromMilliseconds(ServiceReport.IntervalMs);
+    /// <summary>How often a trial looks whether the command waits for a lock, and reports the time that is left.</summary>
+    private static readonly TimeSpan s_trialPause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>A service manager may signal the command together with kvctl, whose handler can run this much later.</summary>
     private static readonly TimeSpan s_signalDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
     private readonly ValueChoice _choice = supply.Choice;
+    private readonly LockProbe _locks = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     /// <summary>Why some or all variables are the old ones, or null.</summary>
     private string? _problem;
+
+    /// <summary>The health check that runs, or whose result the choice has not got yet.</summary>
+    private Task<string?>? _check;
+
+    private TimeSpan _updatedAt;
+
+    /// <summary>The pid of the command's present run.</summary>
+    private int _pid;
+
+    /// <summary>Null without --rolling.</summary>
+    public TurnKeeper? Turn { get; init; }
+
+    /// <summary>Null without --check.</summary>
+    public HealthCheck? Check { get; init; }
 
     /// <summary>Returns when the command ends by itself, or after a signal to kvctl.</summary>
     /// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
@@ -56,20 +73,27 @@ internal sealed class Restarter(
             await UpdateAsync(context.Interrupted);
             var pausing = $"with the saved values, {_name} {exit}, too; the new ones get their second attempt";
             if (_choice.IsPausing) Say(pausing);
-            await FollowAsync(() => _choice.IsPausing, pausing, context.Interrupted);
+            await FollowAsync(_ => _choice.IsPausing, pausing, context.Interrupted);
             context.Interrupted.ThrowIfCancellationRequested();
             watches.ThrowIfFailed();
         }
     }
 
-    /// <summary>The command has ended by itself, or after a signal. Reports a failure that ends kvctl.</summary>
+    /// <summary>The command has ended by itself, after a signal, or for its checks. Reports a failure that ends kvctl.</summary>
     private async Task<bool> ContinuesAfterAsync(ChildExit exit)
     {
-        if (!exit.IsFailure && _choice.IsFailure(exit))
+        if (!exit.IsFailure && !_choice.MustStop && _choice.IsFailure(exit))
             await Task.Delay(s_signalDelay, context.Interrupted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (context.Interrupted.IsCancellationRequested) return false;
         if (_choice.OnExit(exit, _clock.Elapsed)) return true;
-        if (!_choice.IsFailure(exit)) return false;
+        if (!_choice.IsFailure(exit))
+        {
+            if (exit.FollowsSignal) return false;
+            supply.Fallback?.ForgetCommand();
+            await reporter.EndAsync(ServiceState.Stopped, exit.Brief);
+            return false;
+        }
+
         if (!exit.IsFailure) Say($"{_name} {exit} in its trial, which counts as a failure");
         Report();
         await reporter.EndAsync(ServiceState.Exited, _choice.Describe(exit));
@@ -80,17 +104,22 @@ internal sealed class Restarter(
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed, context.Interrupted);
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var started = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
         var values = _choice.Start();
         supply.Publish(_clock.Elapsed);
         Report();
         var options = new ChildOptions
         {
-            Variables = [.. values.Variables.UnionBy([(LockWaits.Variable, locks.Name)], variable => variable.Item1)],
+            Variables = values.Variables,
             Stop = stop.Token,
             StopTimeout = stopTimeout,
             OnStarted = started.SetResult,
-            OnEnded = ended.Cancel,
+            OnEnded = () =>
+            {
+                // A service manager may kill kvctl while that waits for the descendants.
+                if (context.Interrupted.IsCancellationRequested) _ = reporter.EndAsync(ServiceState.Stopped);
+                ended.Cancel();
+            },
         };
         var changing = AwaitChangeAsync(values, started.Task, stop, ended.Token);
 
@@ -99,21 +128,31 @@ internal sealed class Restarter(
         await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await ended.CancelAsync();
         var isChanged = await changing;
+        if (_check is not null) await _check;
+        _check = null;
         return (await running, isChanged);
     }
 
-    /// <summary>Cancels <paramref name="stop"/> when the command should have other variables.</summary>
-    /// <returns>False if the command ends first, or a watch does.</returns>
+    /// <summary>Cancels <paramref name="stop"/> when the command should have other variables, or fails its checks.</summary>
+    /// <returns>Whether it was stopped for other variables.</returns>
     private async Task<bool> AwaitChangeAsync(
-        ValueSet current, Task started, CancellationTokenSource stop, CancellationToken ended)
+        ValueSet current, Task<int> started, CancellationTokenSource stop, CancellationToken ended)
     {
-        await started.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ((Task)started).WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _pid = started.IsCompleted ? started.Result : 0;
         _choice.OnRunning(_clock.Elapsed);
         var running = $"running {_name}; variables: {HumanText.Count(current.Variables.Count)}";
-        var isChanged = await FollowAsync(() => current.HasVariablesOf(_choice.Wanted), running, ended);
+        var stops = await FollowAsync(mayRestart => !mayRestart && !_choice.MustStop, running, ended);
+        var isChanged = stops && !_choice.MustStop;
         _choice.OnStopping();
+        _ = Turn?.Step(_choice.TurnNeed);
         Report();
-        if (isChanged)
+        if (stops && !isChanged)
+        {
+            Say($"stopping {_name}, because its check has failed three times");
+            await stop.CancelAsync();
+        }
+        else if (isChanged)
         {
             Say($"restarting {_name}; changed: {_choice.Wanted!.NamesChangedSince(current)}");
             await stop.CancelAsync();
@@ -129,29 +168,56 @@ internal sealed class Restarter(
     }
 
     /// <summary>Passes records and time to the choice while a condition holds.</summary>
+    /// <param name="holds">Gets whether the command should restart now for other variables.</param>
     /// <returns>False if it is cancelled first, or a watch ends.</returns>
-    private async Task<bool> FollowAsync(Func<bool> holds, string progress, CancellationToken cancellation)
+    private async Task<bool> FollowAsync(Func<bool, bool> holds, string progress, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested && !watches.HasEnded)
         {
             using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation, wakeup.Next());
-            _choice.OnLockWait(locks.IsWaiting, _clock.Elapsed);
-            supply.Publish(_clock.Elapsed);
+
+            // An undo that has not settled yet spares the command its restart.
+            if (Turn?.IsGranted == true)
+            {
+                watches.Refresh();
+                await UpdateAsync(cancellation);
+            }
+
+            Advance(cancellation);
             if (cancellation.IsCancellationRequested) break;
+            var mayRestart = Turn?.Step(_choice.TurnNeed) ?? _choice.WantsRestart;
             Report();
-            if (!holds()) return true;
-            watches.ShowProgress(_problem ?? progress);
+            if (!holds(mayRestart)) return true;
+            watches.ShowProgress(_problem ?? (_choice.WantsRestart ? $"{progress}; {TurnWait.Waiting}" : progress));
             due.CancelAfter(MsUntilDue());
-            if (await watches.AwaitUpdateAsync(due.Token) || _choice.IsStarting) await UpdateAsync(cancellation);
+            var isUpdated = await watches.AwaitUpdateAsync(due.Token);
+            if (isUpdated || (_choice.IsStarting && _clock.Elapsed - _updatedAt >= s_restorePause))
+                await UpdateAsync(cancellation);
         }
 
         return false;
     }
 
+    /// <param name="ended">Ends a check, so that its result counts for no later run.</param>
+    private void Advance(CancellationToken ended)
+    {
+        if (_check is { IsCompleted: true } && !ended.IsCancellationRequested)
+        {
+            _choice.OnCheck(_check.Result, _clock.Elapsed);
+            _check = null;
+        }
+
+        if (_choice.IsInTrial) _choice.OnLock(_locks.Of(_pid), _clock.Elapsed);
+        supply.Publish(_clock.Elapsed);
+        if (_choice.TakeCheck(_clock.Elapsed) is not { } values) return;
+        _check = Check!.RunAsync(values.Variables, ended);
+        _ = _check.ContinueWith(_ => wakeup.Set(), TaskScheduler.Default);
+    }
+
     private int MsUntilDue()
     {
-        var longest = _choice.IsStarting ? s_restorePause : _choice.IsInTrial ? s_trialPause : s_refreshPause;
-        TimeSpan?[] times = [longest, _choice.Due - _clock.Elapsed, supply.Fallback?.UntilRetry];
+        var longest = _choice.IsInTrial ? s_trialPause : _choice.IsStarting ? s_restorePause : s_refreshPause;
+        TimeSpan?[] times = [longest, _choice.Due - _clock.Elapsed, supply.Fallback?.UntilRetry, Turn?.UntilDue];
         return (int)Math.Max(0, Math.Ceiling(times.Min().GetValueOrDefault().TotalMilliseconds));
     }
 
@@ -160,6 +226,7 @@ internal sealed class Restarter(
     {
         if (watches.Copies is not [_, ..] copies || cancellation.IsCancellationRequested) return;
         var before = _problem;
+        _updatedAt = _clock.Elapsed;
         try
         {
             var isStale = copies.Any(copy => copy.IsStale || copy.ClusterId != copies[0].ClusterId);
@@ -192,8 +259,11 @@ internal sealed class Restarter(
         if (_problem is not null && _problem != before) Say(_problem);
     }
 
-    private void Report() =>
-        reporter.Report(_choice.Standing(_clock.Elapsed) with { IsUnsaved = supply.Fallback?.Problem is not null });
+    private void Report()
+    {
+        var standing = _choice.Standing(_clock.Elapsed) with { IsUnsaved = supply.Fallback?.Problem is not null };
+        reporter.Report(Turn?.Amend(standing) ?? standing);
+    }
 
     private void Say(string progress)
     {

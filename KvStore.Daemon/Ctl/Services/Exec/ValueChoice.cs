@@ -1,4 +1,6 @@
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Checks;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
@@ -31,6 +33,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>The last values with which this command line has passed a trial, or null.</summary>
     private ValueSet? _passed;
 
+    /// <summary>Whether a health check must succeed, too, before a trial is passed.</summary>
+    public bool HasCheck { get; init; }
+
     public ValueSet? Saved { get; private set; }
 
     /// <summary>What the command should run with. Null if it cannot start.</summary>
@@ -38,7 +43,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     /// <summary>Why some or all wanted values are the saved ones, or null.</summary>
     public string? Reason => _state.UsesCopy
-        ? $"with the new values, the program {_failure!.Exit}; changed: {_failure.Changed}{Outlook}"
+        ? $"with the new values, {_failure!.Sentence}; changed: {_failure.Changed}{Outlook}"
         : _offer.CopyReason;
 
     /// <inheritdoc cref="EmptyPrefixes.IsStarting"/>
@@ -47,16 +52,34 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>Whether the command has ended with the saved values, too, and must wait for its second attempt.</summary>
     public bool IsPausing => _state is { Latest: ValueVerdict.Paused, IsStopping: true } && RunsWith(Saved);
 
-    public bool IsInTrial => _state.Run == RunPhase.Trial;
+    /// <summary>Whether the time of its trial is not over yet, so that a wait for a lock matters.</summary>
+    public bool IsInTrial => _state.Run is RunPhase.Trial or RunPhase.AwaitingLock or RunPhase.Standby;
 
     /// <summary>When <see cref="Advance"/> has work, or null.</summary>
-    public TimeSpan? Due => TrialEnd is null || NextAttempt < TrialEnd ? NextAttempt : TrialEnd;
+    public TimeSpan? Due => ((TimeSpan?[])[TrialEnd, NextAttempt, Checks?.Due]).Min();
+
+    /// <summary>Whether the command must stop for its failed checks. That needs no turn, because it does not serve.</summary>
+    public bool MustStop => _state.Run == RunPhase.Failing;
+
+    /// <summary>Whether the command runs, and should have other variables.</summary>
+    public bool WantsRestart => !_state.IsStopping && !MustStop && _run is not null && !RunsWith(Wanted);
+
+    /// <summary>A standby releases the turn, too. It may never get the lock.</summary>
+    public TurnNeed TurnNeed => WantsRestart ? (_offer.IsStale ? TurnNeed.Later : TurnNeed.Take)
+        : _state.Run is RunPhase.Passed or RunPhase.Standby && RunsWith(Latest) && IsCurrent ? TurnNeed.Release
+        : TurnNeed.Keep;
 
     /// <summary>Whether the saved values are wanted and have passed this trial, and the watch is current.</summary>
     public bool HasProvenSaved =>
         _state.HasPassed && !_offer.IsStale && RunsWith(Saved) && RunsWith(Wanted);
 
     private ValueSet? Latest => _offer.Values;
+
+    private bool IsCurrent => !_offer.IsStale && Latest!.IsWatched;
+
+    private bool HasOtherValues => Saved is not null && !RunsWith(Saved);
+
+    private CheckSeries? Checks => _state.IsChecked ? _run!.Checks : null;
 
     private TimeSpan? TrialEnd => _state.Run is RunPhase.Trial or RunPhase.AwaitingLock ? _run!.TrialEnd : null;
 
@@ -87,9 +110,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     }
 
     /// <summary>Describes the failure that ends kvctl. It names a change only if that was still in its trial.</summary>
-    public string Describe(ChildExit exit) => _state.HasPassed || _run!.Before is null || RunsWith(_run.Before)
-        ? exit.Brief
-        : $"{exit.Brief}; changed: {_run.Values.NamesChangedSince(_run.Before)}";
+    public string Describe(ChildExit exit) => WithChange(exit.Brief);
 
     /// <param name="isProven">Whether this command line has passed a trial with them.</param>
     public void OnLoaded(ValueSet saved, bool isProven = false) => (Saved, _passed) = (saved, isProven ? saved : null);
@@ -117,6 +138,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         }
 
         _offer = new Offer(values, _offer.IsStale, reason);
+        if (RunsWith(values)) _run = _run! with { Values = values };
     }
 
     /// <summary>The cluster's records give no values.</summary>
@@ -150,10 +172,11 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         Apply(ValueEvent.Running);
     }
 
-    /// <summary>Says whether the command waits for a lock. That time is no part of its trial.</summary>
-    public void OnLockWait(bool waits, TimeSpan now)
+    /// <summary>Says which lock the command uses, if any. A wait for it is no part of the trial.</summary>
+    public void OnLock(LockUse? use, TimeSpan now)
     {
-        var before = _state;
+        var (before, waits) = (_state, use is { IsWaiting: true });
+        _run = _run! with { Lock = use };
         Apply(waits ? ValueEvent.LockWait : ValueEvent.LockWaitOver);
         if (_state == before) return;
         _run = waits
@@ -169,32 +192,53 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     {
         if (now >= TrialEnd) Apply(ValueEvent.TrialOver);
         if (now >= NextAttempt) Apply(ValueEvent.PauseOver);
+        if (_state.Run == RunPhase.Checking && !HasCheck) Apply(ValueEvent.Healthy);
+        if (_state.Run == RunPhase.Checking) _run = _run! with { Checks = _run.Checks ?? CheckSeries.OfTrial(now) };
         if (_state.Run != RunPhase.Passed) return;
         _passed = _run!.Values;
         if (RunsWith(Latest)) _failure = null;
     }
 
-    /// <summary>Returns the values to save now. Other records with the running variables need no new trial.</summary>
+    /// <returns>The variables for a health check, if one must begin now.</returns>
+    public ValueSet? TakeCheck(TimeSpan now) => Checks?.TryBegin(now) == true ? _run!.Values : null;
+
+    /// <summary>A check has ended. One that an earlier run of the command has begun does not count.</summary>
+    /// <param name="failure">Null after a success.</param>
+    public void OnCheck(string? failure, TimeSpan now)
+    {
+        if (Checks is not { Due: null } checks) return;
+        checks.OnResult(failure, now);
+        if (checks.IsHealthy is not { } isHealthy) return;
+        Apply(isHealthy ? ValueEvent.Healthy : HasOtherValues ? ValueEvent.UnhealthyWithCopy : ValueEvent.Unhealthy);
+    }
+
+    /// <summary>
+    /// Returns the values to save now, even if newer ones wait for their turn. Other records with the running variables
+    /// need no new trial.
+    /// </summary>
     public ValueSet? TakeSave()
     {
-        if (!_state.HasPassed || _offer.IsStale || Latest is not { IsStale: false } good || !RunsWith(good)) return null;
-        var isRewrite = _run!.HasSaved && good.HasRecordsOf(Saved!);
+        if (!_state.HasPassed || _offer.IsStale || Latest is null || _run!.Values is not { IsStale: false } good) return null;
+        if (!RunsWith(Latest) && RunsWith(Saved)) return null;
+        var isRewrite = _run.HasSaved && good.HasRecordsOf(Saved!);
         (Saved, _run) = (good, _run with { HasSaved = true });
         return isRewrite ? null : good;
     }
 
-    /// <summary>The command has ended by itself.</summary>
+    /// <summary>The command has ended by itself, or after <see cref="MustStop"/>.</summary>
     /// <returns>Whether to start it again.</returns>
     public bool OnExit(ChildExit exit, TimeSpan now)
     {
-        Apply(ValueEvent.Stop);
+        var check = _state.Run is RunPhase.Failing ? _run!.Checks!.Failure : null;
+        Apply(ValueEvent.Exit);
         if (IsPausing && (exit.IsFailure || !exit.FollowsSignal)) return true;
-        if (_state.HasPassed || !IsFailure(exit)) return false;
-        var hasOthers = Saved is not null && !RunsWith(Saved);
+        if (_state.HasPassed || (check is null && !IsFailure(exit))) return false;
+        var hasOthers = HasOtherValues;
         if (!RunsWith(Latest)) return hasOthers;
         var count = (_failure?.Count ?? 0) + 1;
         var changed = hasOthers ? _run!.Values.NamesChangedSince(Saved!) : "";
-        _failure = new Failure(count, exit, Latest!, changed, now + PauseAfter(count));
+        _failure = new Failure(
+            count, check ?? exit.Brief, check ?? $"the program {exit}", Latest!, changed, now + PauseAfter(count));
         if (hasOthers) Apply(count < Attempts ? ValueEvent.Failure : ValueEvent.LastFailure);
         return hasOthers;
     }
@@ -202,8 +246,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     private (ServiceState State, string Reason) StateOf(ValueSet latest, TimeSpan now)
     {
         var failure = _failure is { Changed.Length: > 0 }
-            ? $"{_failure.Exit.Brief}; changed: {_failure.Changed}{Outlook}"
-            : _failure?.Exit.Brief;
+            ? $"{_failure.Brief}; changed: {_failure.Changed}{Outlook}"
+            : _failure?.Brief;
 
         // The end of a restore may still drop a kept prefix, which gives the same records another attempt.
         if (_state.Latest == ValueVerdict.Rejected && (latest.KeptPrefix is null || !IsStarting))
@@ -213,14 +257,19 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         return _state.Run switch
         {
             RunPhase.Passed or RunPhase.Standby when !latest.IsWatched => (ServiceState.Behind, "it has no watch yet"),
-            RunPhase.Passed => (ServiceState.Current, ""),
-            RunPhase.Standby => (ServiceState.Current, "standby: it waits for a lock"),
+            RunPhase.Passed or RunPhase.Standby => (ServiceState.Current, $"{_run!.Lock}"),
+            RunPhase.Unhealthy => (ServiceState.Rejected, WithChange(_run!.Checks!.Failure!)),
+            RunPhase.Checking or RunPhase.Failing => (ServiceState.Trial, _run!.Checks?.Failure ?? "its check is running"),
             RunPhase.StoppingAfterTrial => (ServiceState.Trial, "it is stopping"),
             RunPhase.AwaitingLock => (ServiceState.Trial, failure ?? "it waits for a lock"),
             RunPhase.Trial => (ServiceState.Trial, failure ?? $"its trial ends within {Rounded(_run!.TrialEnd - now)}"),
             _ => (ServiceState.Trial, failure ?? ""),
         };
     }
+
+    private string WithChange(string failure) => _state.HasPassed || _run!.Before is null || RunsWith(_run.Before)
+        ? failure
+        : $"{failure}; changed: {_run.Values.NamesChangedSince(_run.Before)}";
 
     /// <summary>Rounds up to the interval of reports, because each new text causes a report.</summary>
     private static string Rounded(TimeSpan time) => SpokenDuration.Of(TimeSpan.FromMilliseconds(
@@ -249,10 +298,13 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <param name="TrialLeft">What was left of the trial when the last wait for a lock began.</param>
     private sealed record Run(
         ValueSet Values, ValueSet? Before, TimeSpan TrialEnd = default, TimeSpan TrialLeft = default,
-        bool HasSaved = false);
+        CheckSeries? Checks = null, LockUse? Lock = null, bool HasSaved = false);
 
     /// <param name="Count">How often the command has failed with these variables.</param>
+    /// <param name="Brief">How it has failed, for a report.</param>
+    /// <param name="Sentence">The same for the log.</param>
     /// <param name="Changed">The names of those that differ from the saved ones.</param>
     /// <param name="NextAttempt">The earliest time of another attempt.</param>
-    private sealed record Failure(int Count, ChildExit Exit, ValueSet Values, string Changed, TimeSpan NextAttempt);
+    private sealed record Failure(
+        int Count, string Brief, string Sentence, ValueSet Values, string Changed, TimeSpan NextAttempt);
 }

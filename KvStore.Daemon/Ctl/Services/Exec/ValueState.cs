@@ -14,6 +14,15 @@ internal enum RunPhase
     /// <summary>It has waited for a lock for as long as a trial lasts.</summary>
     Standby,
 
+    /// <summary>The time of its trial is over, and its health check decides.</summary>
+    Checking,
+
+    /// <summary>Its check fails, but there are no other values to return to. It runs on, and is checked again.</summary>
+    Unhealthy,
+
+    /// <summary>Its check fails, so it must stop. That counts as a crash.</summary>
+    Failing,
+
     /// <summary>It has passed its trial.</summary>
     Passed,
 
@@ -45,7 +54,11 @@ internal enum ValueEvent
     LockWait,
     LockWaitOver,
     TrialOver,
+    Healthy,
+    Unhealthy,
+    UnhealthyWithCopy,
     Stop,
+    Exit,
     NewVariables,
     Failure,
     LastFailure,
@@ -62,6 +75,8 @@ internal readonly record struct ValueState(RunPhase Run, ValueVerdict Latest)
 
     public bool IsStopping => Run is RunPhase.Stopping or RunPhase.StoppingAfterTrial;
 
+    public bool IsChecked => Run is RunPhase.Checking or RunPhase.Unhealthy;
+
     /// <summary>An event without a row changes nothing.</summary>
     public ValueState After(ValueEvent input) => (input, Run, Latest) switch
     {
@@ -70,8 +85,12 @@ internal readonly record struct ValueState(RunPhase Run, ValueVerdict Latest)
         (ValueEvent.LockWait, RunPhase.Trial, _) => To(RunPhase.AwaitingLock),
         (ValueEvent.LockWaitOver, RunPhase.AwaitingLock or RunPhase.Standby, _) => To(RunPhase.Trial),
         (ValueEvent.TrialOver, RunPhase.AwaitingLock, _) => To(RunPhase.Standby),
-        (ValueEvent.TrialOver, RunPhase.Trial, _) => To(RunPhase.Passed),
-        (ValueEvent.Stop, _, _) => To(HasPassed ? RunPhase.StoppingAfterTrial : RunPhase.Stopping),
+        (ValueEvent.TrialOver, RunPhase.Trial, _) => To(RunPhase.Checking),
+        (ValueEvent.Healthy, RunPhase.Checking or RunPhase.Unhealthy, _) => To(RunPhase.Passed),
+        (ValueEvent.Unhealthy, RunPhase.Checking, _) => To(RunPhase.Unhealthy),
+        (ValueEvent.UnhealthyWithCopy, RunPhase.Checking, _) => To(RunPhase.Failing),
+        (ValueEvent.Stop, not RunPhase.Failing, _) or (ValueEvent.Exit, _, _) =>
+            To(HasPassed ? RunPhase.StoppingAfterTrial : RunPhase.Stopping),
 
         (ValueEvent.NewVariables, _, _) => To(ValueVerdict.Wanted),
         (ValueEvent.Failure, _, _) => To(ValueVerdict.Paused),

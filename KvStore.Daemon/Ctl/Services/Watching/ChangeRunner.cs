@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
@@ -13,8 +14,11 @@ namespace KvStore.Daemon.Ctl.Services.Watching;
 /// Runs a command with all watched records on its standard input, whenever a <see cref="RunChoice"/> wants that. The
 /// watch continues during a run, and the changes of that time lead to one more run.
 /// </summary>
+/// <param name="turn">Null without --rolling.</param>
+/// <param name="wakeup">Is set when the turn has news.</param>
 internal sealed class ChangeRunner(
-    ChildCommand command, FollowerGroup watch, ServiceReporter reporter, CtlContext context)
+    ChildCommand command, FollowerGroup watch, TurnKeeper? turn, Wakeup wakeup, ServiceReporter reporter,
+    CtlContext context)
 {
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
     private readonly RunChoice _choice = new();
@@ -25,11 +29,11 @@ internal sealed class ChangeRunner(
     {
         while (true)
         {
-            await FollowAsync(() => !_choice.WantsRun, CancellationToken.None);
+            await FollowAsync(mayRun => !mayRun && !_choice.MustRun, CancellationToken.None);
             ThrowIfEnded();
             watch.Refresh();
             Update();
-            if (_choice.WantsRun) await RunOnceAsync();
+            if (_choice.MustRun || _choice.WantsRun) await RunOnceAsync();
         }
     }
 
@@ -69,27 +73,29 @@ internal sealed class ChangeRunner(
 
     private async Task FollowRunAsync(CancellationToken ended)
     {
-        await FollowAsync(() => !_choice.IsStalled, ended);
+        await FollowAsync(_ => !_choice.IsStalled, ended);
         if (_choice.IsStalled)
             Say($"a run of {_name} {RunChoice.Stall}; if it hangs, end it, and limit its time with 'timeout'");
     }
 
     /// <summary>Passes records and time to the choice while a condition holds, and the watch runs.</summary>
-    private async Task FollowAsync(Func<bool> holds, CancellationToken cancellation)
+    /// <param name="holds">Gets whether the command should run now for a change.</param>
+    private async Task FollowAsync(Func<bool, bool> holds, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested && !watch.HasEnded)
         {
+            using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation, wakeup.Next());
             _choice.Advance(_clock.Elapsed);
-            reporter.Report(_choice.Standing());
-            if (!holds()) return;
-            using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            if (_choice.Due - _clock.Elapsed is { } left)
+            var mayRun = turn?.Step(_choice.TurnNeed) ?? _choice.WantsRun;
+            reporter.Report(turn?.Amend(_choice.Standing()) ?? _choice.Standing());
+            if (!holds(mayRun)) return;
+            if (((TimeSpan?[])[_choice.Due - _clock.Elapsed, turn?.UntilDue]).Min() is { } left)
                 due.CancelAfter((int)Math.Max(0, Math.Ceiling(left.TotalMilliseconds)));
             if (await watch.AwaitUpdateAsync(due.Token)) Update();
         }
     }
 
-    private void Update() => _choice.OnRecords(watch.Copies[0].Records.Values, _clock.Elapsed);
+    private void Update() => _choice.OnRecords(watch.Copies[0].Records.Values, watch.Copies[0].IsStale, _clock.Elapsed);
 
     private void ThrowIfEnded()
     {

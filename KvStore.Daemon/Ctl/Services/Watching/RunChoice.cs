@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
@@ -27,6 +28,7 @@ internal sealed class RunChoice
     /// <summary>Whether keys or values of <see cref="_latest"/> differ from those of <see cref="_tried"/>.</summary>
     private bool _differs;
 
+    private bool _isStale;
     private Phase _phase;
 
     /// <summary>The failed runs in a row with the latest values, and how the last one has ended.</summary>
@@ -45,7 +47,15 @@ internal sealed class RunChoice
 
     public static string Stall => $"has held back a change for over {SpokenDuration.Of(s_stallTime)}";
 
-    public bool WantsRun => _latest is not null && (_phase == Phase.Due || (_phase == Phase.Succeeded && _differs));
+    /// <summary>Whether a run is due that needs no turn: the first one, or one after a failure.</summary>
+    public bool MustRun => _latest is not null && _phase == Phase.Due;
+
+    /// <summary>Whether the records have changed since a successful run.</summary>
+    public bool WantsRun => _phase == Phase.Succeeded && _differs;
+
+    public TurnNeed TurnNeed => WantsRun ? (_isStale ? TurnNeed.Later : TurnNeed.Take)
+        : _phase == Phase.Succeeded && !_isStale ? TurnNeed.Release
+        : TurnNeed.Keep;
 
     public bool IsStalled => _phase == Phase.Stalled;
 
@@ -58,7 +68,8 @@ internal sealed class RunChoice
     public ServiceStanding Standing()
     {
         if (_latest is null) return new(ServiceState.Behind, Digests: null, "it is starting");
-        RecordDigest[] digests = [_differs && _tried is not null ? _tried.Digest : _latest.Digest];
+        if (WantsRun) return new(ServiceState.Trial, [_latest.Digest]);
+        RecordDigest[] digests = [_differs ? _tried!.Digest : _latest.Digest];
         if (IsStalled)
             return new(ServiceState.Behind, digests, $"a run of its command {Stall}") { Marks = ServiceMarks.IsStalled };
         var state = _phase switch
@@ -72,9 +83,9 @@ internal sealed class RunChoice
     }
 
     /// <param name="records">In the order of their keys.</param>
-    public void OnRecords(IEnumerable<ScanRecord> records, TimeSpan now)
+    public void OnRecords(IEnumerable<ScanRecord> records, bool isStale, TimeSpan now)
     {
-        _latest = new Copy(records, RecordDigest.Of(records));
+        (_latest, _isStale) = (new Copy(records, RecordDigest.Of(records)), isStale);
         _differs = _tried is not null && !RecordFollower.HaveEqualValues(_tried.Records, records);
         if (_phase == Phase.Running) Due = _differs ? Due ?? now + s_stallTime : null;
         else if (_phase == Phase.Pausing && _differs) (_phase, Due) = (Phase.Due, null);

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
@@ -21,6 +22,7 @@ internal sealed class WatchCommand : CtlCommand
     private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
+    private readonly Option<string?> _rolling = RollingOption.Create("after a change, run CMD");
     private readonly Option<PastRevision?> _from =
         PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
 
@@ -31,7 +33,7 @@ internal sealed class WatchCommand : CtlCommand
     public WatchCommand() : base("watch", "print changes of keys, or run a command after them", "kvctl watch web/")
     {
         Arguments.Add(_prefix);
-        AddOptions(_key, _keysOnly, _from, _settle, _maxMemory, _keyBase64);
+        AddOptions(_key, _keysOnly, _from, _settle, _rolling, _maxMemory, _keyBase64);
         Exclusive(_from, _settle);
         Exclusive(_from, _maxMemory);
     }
@@ -58,6 +60,10 @@ internal sealed class WatchCommand : CtlCommand
         var prefix = options.IsKey ? ValueSource.Key(word, isBase64) : ValueSource.Text(word, isBase64);
         var settle = parse.GetValue(_settle);
         if (context.Settings.Child is null && settle is not null) throw new UsageException("--settle delays a command: give one after --");
+        var source = new ServiceSource(prefix, options.IsKey);
+        var turnKey = RollingOption.KeyOf(parse.GetValue(_rolling), [source]);
+        if (context.Settings.Child is null && turnKey is not null)
+            throw new UsageException("--rolling runs a command on one host at a time: give one after --");
         if (!options.IsKey && prefix is [.., (byte)'*'] && !context.Settings.Json)
             context.Say("kvctl: prefixes take no wildcards; this watches only keys that contain the *");
 
@@ -75,13 +81,16 @@ internal sealed class WatchCommand : CtlCommand
             return ExitCode.Done;
         }
 
-        return await ReportedRun.RunAsync([new ServiceSource(prefix, options.IsKey)], context, async reporter =>
+        return await ReportedRun.RunAsync([source], context, async reporter =>
         {
             var found = command.Checked(context.Streams.Environment);
             using var status = new ServiceStatus(context);
             await using var watch =
                 new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
-            await new ChangeRunner(found, watch, reporter, context).RunAsync();
+            using var wakeup = new Wakeup();
+            await using var turn =
+                turnKey is null ? null : new TurnKeeper(turnKey, reporter, TimeSpan.Zero, wakeup.Set, context);
+            await new ChangeRunner(found, watch, turn, wakeup, reporter, context).RunAsync();
             return ExitCode.Done;
         });
     }

@@ -13,7 +13,10 @@ internal sealed class ConditionalBatches(IEnumerable<WriteOperation> writes, int
     /// <summary>Whether all writes take effect together, so that watchers see one update.</summary>
     public bool IsAtomic => _batches.Count <= 1;
 
-    public bool HasWritten { get; private set; }
+    public bool HasWritten => Applied.Count > 0;
+
+    /// <summary>The writes that were acknowledged, each with the revision that it has given its key.</summary>
+    public List<(WriteOperation Write, WireRevision Revision)> Applied { get; } = [];
 
     public static KvException Conflict(ReadOnlySpan<byte> key) =>
         new(KvError.ConditionFailed, $"'{Reporting.KeyText.Display(key)}' has changed since it was read, and was not overwritten", Outcome.NotApplied)
@@ -28,8 +31,9 @@ internal sealed class ConditionalBatches(IEnumerable<WriteOperation> writes, int
         {
             try
             {
-                await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
-                HasWritten = true;
+                var results =
+                    await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
+                Applied.AddRange(batch.Zip(results, (write, result) => (write, result.Revision)));
             }
             catch (KvException conflict) when (conflict.Code == KvError.ConditionFailed)
             {

@@ -29,6 +29,9 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// </summary>
     public UndoPlan? Undone { get; init; }
 
+    /// <summary>Set if the command goes on after the writes. It prints the JSON, and returns the exit status.</summary>
+    public Func<PlanOutcome, Task<int>>? Sequel { get; init; }
+
     /// <summary>Lists the changes, and writes them. By default, it stops at a key that has changed.</summary>
     /// <returns>The exit status.</returns>
     public async Task<int> RunAsync(List<WriteOperation> writes)
@@ -67,8 +70,10 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
 
         var written = IsPlan ? 0 : plan.Counts.Written;
         var result = PlanDocument.Of(plan, IsPlan) with { ChangeId = undo.IdAfter(written) };
-        output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
-        return End();
+        if (Sequel is null) output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
+        else if (!output.Settings.Json) output.Print(result.CountsText);
+        var status = End();
+        return Sequel is null ? status : await Sequel(new PlanOutcome(result, writer.Applied, undo.TextAfter(written)));
 
         ConditionalBatches WriterOf(List<WriteOperation> planned) =>
             new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));

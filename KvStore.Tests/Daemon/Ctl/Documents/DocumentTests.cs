@@ -3,6 +3,7 @@ using System.Text.Json;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
+using KvStore.Daemon.Ctl.Data.Deploys;
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
@@ -162,6 +163,9 @@ public sealed class DocumentTests
         ["snapshot"] = () => new SnapshotDocument("/b/all.snapshot", 12_345_678, Head, End) { IsVerified = true }.Json(),
         ["key-plan"] = () => new PlanDocument(true, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), "- 1\n+ 2\n")]).Json(),
         ["services"] = () => Reports.Document.Json(),
+        ["deploy"] = () => new DeployDocument(
+            new(false, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), null)]), DeployResult.Undone, "It is undone.", Reports.Document)
+        { UndoneKeys = ["k"u8.ToArray()] }.Json(),
         ["activity"] = () => ActivityDocument.Json(
             new([new(new(AuthorKind.Token, "shop", "10.0.0.7"), [], false, 940, 12, 3)], [new(Author.Unknown, "a/k"u8.ToArray(), false, 900, 0, 0)], [3]),
             NodeNames.Numbers),

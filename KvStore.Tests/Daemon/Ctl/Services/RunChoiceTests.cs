@@ -31,8 +31,8 @@ internal sealed class RunChoiceTests
         {
             if (int.TryParse(input, out var seconds)) choice.Advance(now += TimeSpan.FromSeconds(seconds));
             else if (input.Length > 1) choice.OnExit(new ChildExit(input == "ok" ? 0 : 1), now);
-            else choice.OnRecords([RecordOf(latest = input)], now);
-            if (!choice.WantsRun) continue;
+            else choice.OnRecords([RecordOf(latest = input)], isStale: false, now);
+            if (!choice.MustRun && !choice.WantsRun) continue;
             choice.Start();
             runs.Add(latest);
         }

@@ -17,4 +17,12 @@ internal sealed class FleetModelTests
             "second attempts", "start limits", "kills after SIGTERM", "stalled runs", "waived losses", "strays",
             "unrelated crashes",
         ]);
+
+    [Test]
+    public void A_change_stops_one_instance_at_a_time_and_a_bad_one_reaches_only_one() => _ = SeededRuns.Check(
+        nameof(FleetModelTests), defaultSeeds: 1_000,
+        (seed, count) => new RollingRun(new FleetWorld((int)seed, what => count(what, 1))).Run(),
+        "turns of exec", "turns of a watch", "lost replies", "restored turns", "lost hosts", "overruled halts", "undos",
+        "undos without a fault", "values that kill their host", "stops for a check", "unhealthy programs that run on",
+        "second attempts");
 }

@@ -13,8 +13,17 @@ internal sealed class FleetWorld(int seed, Action<string> count)
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(500);
     public static readonly ServiceSource Source = new("env/"u8.ToArray());
 
+    /// <summary>Stands for a second prefix, which differs on each host.</summary>
+    public static readonly ServiceSource LocalSource = new("host/"u8.ToArray());
+
     private readonly List<string> _story = [];
     private readonly ReportTable _table = new(startedMs: -60_000);
+    private ModelKey? _key;
+
+    public ModelKey Key => _key ??= new ModelKey(this);
+
+    /// <summary>Is told of each program that kvctl stops for a change, and of the value that it gets next.</summary>
+    public Action<ModelUnit, string>? OnStopForChange { get; set; }
 
     public Random Random { get; } = new(seed);
 
@@ -47,6 +56,7 @@ internal sealed class FleetWorld(int seed, Action<string> count)
     public void Advance()
     {
         Now += Tick;
+        Key.Serve();
         if (NowMs % 5_000 == 0) _table.Expire(NowMs, isRevoked: _ => false);
     }
 

@@ -6,15 +6,18 @@ namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 /// <summary>A process of kvctl: its watch, its reports, and the truth about its program.</summary>
 internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProcess process)
 {
-    private readonly ReportComposer _composer = new(process, [FleetWorld.Source]);
+    private readonly ReportComposer _composer = new(process, [FleetWorld.Source, FleetWorld.LocalSource]);
     private TimeSpan _sentAt;
     private ScanRecord? _seen;
-    private bool _wasCut;
+    private (bool IsStale, int Local, bool IsEmptied) _shown = (false, unit.Local, unit.IsEmptied);
 
     public ModelProgram? Program { get; protected set; }
 
     /// <summary>Its exit status, once it has ended.</summary>
     public int? Status { get; private set; }
+
+    /// <summary>What it has last reported, or tried to.</summary>
+    public ServiceState State { get; private set; }
 
     public bool HasEnded => Status is not null;
 
@@ -29,6 +32,12 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     /// <summary>The record with which its program has failed in a trial, and not passed one since.</summary>
     protected ScanRecord? FailedWith { get; set; }
 
+    /// <summary>Null without --rolling.</summary>
+    protected ModelTurn? Turn { get; } = unit.IsRolling ? new ModelTurn(world, unit, process) : null;
+
+    /// <summary>The state of the second prefix, as its watch shows it.</summary>
+    protected (int Version, bool IsEmptied) Local => (_shown.Local, _shown.IsEmptied);
+
     protected ScanRecord? Seen => _seen;
 
     protected FleetWorld World => world;
@@ -38,14 +47,15 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     public void Step()
     {
         // A watch may lag.
-        var hasNews = unit.IsCut != _wasCut || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
+        var shown = unit.IsCut ? _shown with { IsStale = world.Now >= unit.CutNoticedAt } : (false, unit.Local, unit.IsEmptied);
+        var hasNews = shown != _shown || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
         if (hasNews && (_seen is null || !world.Every(seconds: 2)))
         {
-            _wasCut = unit.IsCut;
             if (!unit.IsCut) _seen = world.Latest;
-            if (FailedWith?.ValueText != _seen?.ValueText) FailedWith = null;
-            if (FailedWith is not null) FailedWith = _seen;
-            OnWatch(isStale: unit.IsCut);
+            var isSame = FailedWith is { } failed && failed.ValueText == _seen?.ValueText && shown.Item2 == _shown.Local;
+            FailedWith = isSame ? _seen : null;
+            _shown = shown;
+            OnWatch(_shown.IsStale);
         }
 
         if (IsInterrupted) Program?.Terminate();
@@ -64,6 +74,9 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     protected void Report(ServiceStanding standing)
     {
         var isDue = world.Now - _sentAt >= TimeSpan.FromMilliseconds(ServiceReport.IntervalMs);
+        standing = Turn?.Amend(standing) ?? standing;
+        if (standing.Digests is [var digest]) standing = standing with { Digests = [digest, new((uint)Local.Version + 1)] };
+        State = standing.State;
         if (_composer.Set(standing) || isDue) Send(isDeliberateEnd: false);
     }
 
@@ -72,7 +85,7 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     {
         world.Tell($"{unit}: kvctl ends with {status}, {state}");
         (Status, Program) = (status, null);
-        _composer.End(state, "");
+        _composer.End(state, IsInterrupted ? "" : $"exited with {status}");
         Send(isDeliberateEnd: !isFailure);
     }
 

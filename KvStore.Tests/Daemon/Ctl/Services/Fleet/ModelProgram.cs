@@ -12,7 +12,7 @@ internal enum Symptom
 
     ExitsWithZero,
 
-    /// <summary>It runs on. Under `exec`, its process then passes the trial.</summary>
+    /// <summary>It runs on, and does not serve. Under `exec`, only a check notices that.</summary>
     Hangs,
 }
 
@@ -50,6 +50,8 @@ internal sealed class ModelProgram
     public string Value { get; }
 
     public TimeSpan Began { get; }
+
+    public bool IsWell => !FleetWorld.IsBad(Value) && !IsTerminated && Exit is null;
 
     public bool IsTerminated { get; private set; }
 

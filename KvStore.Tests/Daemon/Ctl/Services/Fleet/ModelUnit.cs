@@ -17,14 +17,33 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
     private const int StartLimit = 5;
 
     private readonly Queue<TimeSpan> _starts = [];
-    private readonly long _bootMs = world.Random.Next(100_000_000);
-    private readonly TimeSpan _restartPause = world.Seconds(0.5, 1, 5, 20);
-    private readonly bool _hasStartLimit = world.Pick(false, true);
+    private long _bootMs = host == "laptop" ? 0 : world.Random.Next(100_000_000);
     private TimeSpan? _startAt = TimeSpan.Zero;
 
     public string Name => name;
 
     public RestartPolicy Restart { get; init; } = world.Pick(Enum.GetValues<RestartPolicy>());
+
+    public TimeSpan RestartPause { get; init; } = world.Seconds(0.5, 1, 5, 20);
+
+    public bool HasStartLimit { get; init; } = world.Pick(false, true);
+
+    /// <summary>Whether it has --rolling and, unless it is a watch, --check.</summary>
+    public bool IsRolling { get; init; }
+
+    /// <summary>Whether it is a program outside a unit, and no container.</summary>
+    public bool KeepsHostName { get; init; }
+
+    public string Machine => host;
+
+    /// <summary>Whether its token may not write the key of the turn.</summary>
+    public bool IsDenied { get; set; }
+
+    /// <summary>The version of its second prefix.</summary>
+    public int Local { get; set; }
+
+    /// <summary>Whether its second prefix is empty, so that it keeps the old variables of that.</summary>
+    public bool IsEmptied { get; set; }
 
     public ProgramTraits Traits { get; init; } =
         new(world.Pick(Enum.GetValues<Symptom>()), world.Pick(false, false, true), world.Pick(false, false, true));
@@ -40,6 +59,9 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
 
     /// <summary>Until then, its host reaches no node.</summary>
     public TimeSpan CutUntil { get; set; }
+
+    /// <summary>Until then, its watches take a cut for silence.</summary>
+    public TimeSpan CutNoticedAt { get; set; }
 
     public bool IsCut => world.Now < CutUntil;
 
@@ -77,27 +99,36 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
         OnEnded(kvctl);
     }
 
+    /// <summary>Its host loses power, and boots again after some time.</summary>
+    public void Reboot(TimeSpan downtime)
+    {
+        Running?.Kill();
+        _startAt = world.Now + downtime;
+        _bootMs = world.Random.Next(1, 400) - (long)_startAt.Value.TotalMilliseconds;
+    }
+
     public override string ToString() => $"{name} on {host}";
 
     private void Start()
     {
         _startAt = null;
         while (_starts.TryPeek(out var first) && world.Now - first > TimeSpan.FromSeconds(10)) _starts.Dequeue();
-        if (_hasStartLimit && _starts.Count >= StartLimit)
+        if (HasStartLimit && _starts.Count >= StartLimit)
         {
             world.Count("start limits");
             return;
         }
 
         _starts.Enqueue(world.Now);
-        var hostName = name is "" ? $"{host}-{Processes.Count}" : host;
-        var process = new ServiceProcess((ulong)world.Random.NextInt64(), hostName, name, "app", (ulong)_bootMs, UptimeMs);
+        var hostName = name is "" && !KeepsHostName ? $"{host}-{Processes.Count}" : host;
+        var program = name is "" ? host : "app";
+        var process = new ServiceProcess((ulong)world.Random.NextInt64(), hostName, name, program, (ulong)_bootMs, UptimeMs);
         Processes.Add(IsWatch ? new ModelWatch(world, this, process) : new ModelExec(world, this, process));
     }
 
     private void OnEnded(ModelKvctl kvctl)
     {
         var restarts = Restart == RestartPolicy.Always || (Restart == RestartPolicy.OnFailure && kvctl.Status != 0);
-        if (restarts && !kvctl.IsInterrupted) _startAt = world.Now + _restartPause;
+        if (restarts && !kvctl.IsInterrupted) _startAt = world.Now + RestartPause;
     }
 }

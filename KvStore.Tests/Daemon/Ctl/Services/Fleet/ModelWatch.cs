@@ -14,7 +14,7 @@ internal sealed class ModelWatch(FleetWorld world, ModelUnit unit, ServiceProces
 
     protected override void OnWatch(bool isStale)
     {
-        if (Seen is { } record) _choice.OnRecords([record], World.Now);
+        if (Seen is { } record) _choice.OnRecords([record], isStale, World.Now);
     }
 
     protected override void Act()
@@ -28,14 +28,16 @@ internal sealed class ModelWatch(FleetWorld world, ModelUnit unit, ServiceProces
         }
 
         _choice.Advance(World.Now);
+        var mayRun = Turn?.Step(_choice.TurnNeed) ?? _choice.WantsRun;
         if (_choice.IsStalled)
         {
             // The operator follows the alert.
             World.Count("stalled runs");
             Program!.Kill();
         }
-        else if (_choice.WantsRun)
+        else if (mayRun || _choice.MustRun)
         {
+            if (_applied is not null) World.OnStopForChange?.Invoke(Unit, Seen!.Value.ValueText);
             _choice.Start();
             World.Tell($"{Unit} runs with {Seen!.Value.ValueText}");
             (Program, _applied) = (new(World, Unit.Traits, Seen.Value.ValueText, Unit.Trial, isJob: true), null);

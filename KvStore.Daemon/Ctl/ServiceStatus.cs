@@ -4,7 +4,7 @@ using KvStore.Daemon.Systemd;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Services;
+namespace KvStore.Daemon.Ctl;
 
 /// <summary>What a long-running command is doing: the line that `systemctl status` shows, and messages on standard error. Any thread.</summary>
 internal sealed class ServiceStatus(CtlContext context) : IDisposable

@@ -1,9 +1,10 @@
+using System.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
 using KvStore.Protocol.Services;
 
-namespace KvStore.Daemon.Ctl.Services.Rollouts;
+namespace KvStore.Daemon.Ctl.Shared.Rollouts;
 
 /// <summary>Feeds a <see cref="Rollout"/> with the nodes' reports, and with a watch of each judged source.</summary>
 /// <param name="waits">Whether only reports from now on confirm.</param>
@@ -12,10 +13,29 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
 {
     private const int ReadsAtOnce = 16;
 
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
+
     private readonly Lock _gate = new();
     private readonly Rollout _rollout = new(goal, waits ? BootClock.NowMs : null);
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
     private readonly List<Task> _watches = [];
+
+    /// <summary>Asks the nodes until the verdict is final, or the time is up. On a terminal, it shows the progress.</summary>
+    /// <exception cref="KvException">The cluster refuses the token or a watch.</exception>
+    public async Task<ServicesDocument> AwaitAsync(TimeSpan time, CtlContext context)
+    {
+        var began = Stopwatch.GetTimestamp();
+        using var status = new ServiceStatus(context);
+        var document = await AskAsync();
+        while (!document.Verdict.IsFinal && Stopwatch.GetElapsedTime(began) < time)
+        {
+            if (context.Streams.ErrorIsTerminal) status.Say(document.Progress);
+            await Task.Delay(s_pause, interrupted);
+            document = await AskAsync();
+        }
+
+        return document;
+    }
 
     /// <summary>Asks the nodes once. An outage becomes a problem of the verdict.</summary>
     /// <exception cref="KvException">The cluster refuses the token or a watch.</exception>

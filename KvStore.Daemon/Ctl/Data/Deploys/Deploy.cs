@@ -1,0 +1,129 @@
+using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+
+namespace KvStore.Daemon.Ctl.Data.Deploys;
+
+/// <summary>The part of `sync --wait` around its writes: it waits for the services, and undoes a change that has failed.</summary>
+/// <param name="client">It must route, because the wait outlasts the failure of a node.</param>
+/// <param name="equalsSource">Compares the keys with the source again.</param>
+internal sealed class Deploy(
+    KvClient client, RolloutGoal goal, TimeSpan wait, Func<Task<bool>> equalsSource, CtlContext context)
+{
+    private readonly CtlContext _output = context.ToTheEnd();
+
+    /// <summary>Set by <see cref="PrepareUndoAsync"/>.</summary>
+    private (Revert Revert, RolloutVerdict Before)? _undo;
+
+    /// <summary>Notes the old records, and the services that run them. Call it before the writes.</summary>
+    public async Task PrepareUndoAsync(KeyPlan plan)
+    {
+        var revert = new Revert(client, goal.Prefix, context);
+        await revert.PrepareAsync(plan);
+        await using var survey = new RolloutSurvey(client, goal, waits: false, context.Interrupted);
+        _undo = (revert, (await survey.AskAsync()).Verdict);
+    }
+
+    /// <returns>The exit status.</returns>
+    public async Task<int> FinishAsync(PlanOutcome outcome)
+    {
+        _output.Flush();
+        var document = new DeployDocument(outcome.Result, DeployResult.Unknown, "", Services: null);
+        try
+        {
+            document = document with { Services = await AwaitServicesAsync() };
+            document = await UndoAsync(document, outcome) ?? await ConcludeAsync(document);
+        }
+        catch (Exception failure) when (failure is KvException or OperationCanceledException)
+        {
+            var written = outcome.Applied.Count > 0 ? "The change was written, and is not undone." : "Nothing was written.";
+            document = document with { Message = $"The wait has ended early, because {CauseOf(failure)}. {written}" };
+        }
+
+        var undo = document.Result == DeployResult.Undone ? "" : outcome.UndoText;
+        _output.Print(document.Json(), $"{undo}{document.Message}\n");
+        return document.Result == DeployResult.Confirmed ? ExitCode.Done : ExitCode.Partial;
+    }
+
+    private string CauseOf(Exception failure) =>
+        context.Interrupted.IsCancellationRequested || failure is not KvException error
+            ? "kvctl was interrupted"
+            : ServiceStatus.Text(error);
+
+    private async Task<ServicesDocument> AwaitServicesAsync(bool showsSuccess = true)
+    {
+        await using var survey = new RolloutSurvey(client, goal, waits: true, context.Interrupted);
+        var services = await survey.AwaitAsync(wait, context);
+        if (!context.Settings.Json && (showsSuccess || !services.Verdict.IsConfirmed)) _output.Print(services.Text());
+        _output.Flush();
+        return services;
+    }
+
+    private async Task<DeployDocument> ConcludeAsync(DeployDocument document)
+    {
+        var verdict = document.Services!.Verdict;
+        var (result, message) = (await equalsSource(), verdict.IsConfirmed) switch
+        {
+            (true, true) => (DeployResult.Confirmed, "The keys equal the source, and the services run them."),
+            (true, false) => (DeployResult.Unconfirmed, $"The change is not confirmed, and is still in place.{WhyKept(verdict)}"),
+            _ when document.Plan.Counts.Skipped > 0 =>
+                (DeployResult.Differs, "The change is in place only in part, because keys were skipped."),
+            _ => (DeployResult.Differs, "The change is no longer in place as a whole: another writer has changed the keys."),
+        };
+        return document with { Result = result, Message = message };
+    }
+
+    private string WhyKept(RolloutVerdict verdict) => _undo is null ? ""
+        : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has failed with it for good."
+        : " It is not undone, because the failure may have another cause.";
+
+    /// <returns>Null if there is nothing to undo.</returns>
+    private async Task<DeployDocument?> UndoAsync(DeployDocument document, PlanOutcome outcome)
+    {
+        if (_undo is not var (revert, before)) return null;
+        var change = revert.EventsOf(outcome);
+        if (!new ChangeBlame(before, change).Explains(document.Services!.Verdict)) return null;
+        if (!await revert.IsOnlyChangeAsync(change)) return null;
+        try
+        {
+            await revert.RunAsync(change);
+        }
+        catch (KvException failure)
+        {
+            var isWhole = revert.Keys.Count == 0 && failure.Outcome != Outcome.Unknown;
+            if (isWhole && failure.Code == KvError.ConditionFailed) return null;
+            return document with
+            {
+                Result = isWhole ? DeployResult.Unconfirmed : DeployResult.Unknown,
+                UndoneKeys = revert.Keys,
+                Message = $"The change has failed, and so has its undo: {ServiceStatus.Text(failure)}. "
+                    + (isWhole ? "The change is still in place." : "The change may still be in place, or a part of it."),
+            };
+        }
+
+        if (!context.Settings.Json) _output.Print($"Records reverted: {HumanText.Count(revert.Keys.Count)}.\n");
+        _output.Flush();
+        return await AwaitRecoveryAsync(document with { Result = DeployResult.Undone, UndoneKeys = revert.Keys });
+    }
+
+    private async Task<DeployDocument> AwaitRecoveryAsync(DeployDocument document)
+    {
+        const string Undone = "The change has failed, and is undone.";
+        try
+        {
+            var after = await AwaitServicesAsync(showsSuccess: false);
+            var count = after.Verdict.Confirmed;
+            var state = !after.Verdict.IsConfirmed ? "The services are not confirmed with the previous values."
+                : count == 1 ? "1 service runs the previous values."
+                : $"{HumanText.Count(count)} services run the previous values.";
+            return document with { AfterUndo = after, Message = $"{Undone} {state}" };
+        }
+        catch (Exception failure) when (failure is KvException or OperationCanceledException)
+        {
+            return document with { Message = $"{Undone} The wait for the services has ended, because {CauseOf(failure)}." };
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Input;
+
+namespace KvStore.Daemon.Ctl.Services.Checks;
+
+/// <summary>Runs the command of `--check`, and logs when its result changes. One run at a time.</summary>
+internal sealed class HealthCheck(string script, CtlContext context)
+{
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>A check must not speak to systemd for the program, or take its sockets.</summary>
+    private static readonly string[] s_withheld =
+        ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"];
+
+    private string? _lastFailure;
+
+    /// <param name="effect">What a success allows.</param>
+    public static Option<string?> Option(string effect) =>
+        Parameters.Text("--check", "COMMAND", $"{effect} when this shell command succeeds within 5s");
+
+    /// <returns>Null without the option.</returns>
+    /// <exception cref="UsageException">The command is missing.</exception>
+    public static HealthCheck? Of(string? script, CtlContext context) => script?.Trim() switch
+    {
+        null => null,
+        "" or ['-', ..] => throw new UsageException("--check needs a shell command, such as 'curl -fsS localhost:8080'"),
+        _ => new HealthCheck(script, context),
+    };
+
+    /// <returns>Null after a success. Otherwise how it has failed, without any of its output.</returns>
+    public async Task<string?> RunAsync(IReadOnlyList<(string Name, string Value)> variables, CancellationToken cancellation)
+    {
+        string? failure;
+        var errors = "";
+        try
+        {
+            var environment = ChildProcess.Variables(variables, context);
+            ChildProcess.Set(environment, [.. s_withheld.Select(name => (name, (string?)null))]);
+            (var exit, errors) = await BriefProcess.RunAsync(["/bin/sh", "-c", script], environment, s_timeout, cancellation);
+            failure = exit.IsSuccess ? null : exit.IsExpired ? "the check timed out" : $"the check {exit.Brief}";
+        }
+        catch (Exception cause) when (cause is IOException or UnauthorizedAccessException)
+        {
+            (failure, errors) = ("the check could not start", cause.Message);
+        }
+
+        if (cancellation.IsCancellationRequested || failure == _lastFailure) return failure;
+        context.Warn(failure is null ? "the check has succeeded" : errors is "" ? failure : $"{failure}: {errors}");
+        return _lastFailure = failure;
+    }
+}

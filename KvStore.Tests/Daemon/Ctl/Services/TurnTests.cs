@@ -1,0 +1,86 @@
+using KvStore.Daemon.Ctl.Services.Turns;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Services;
+
+internal sealed class TurnTests
+{
+    private static readonly ServiceProcess s_self = new(1, "host1", "shop.service", "shop", Boot: 7, StartedMs: 5_000);
+
+    /// <summary>A record is what the watch shows next, a need lasts a second, and "ok" and "lost" end a write.</summary>
+    [TestCase("free Take ok Take Keep own Release", "Put, stop, Delete")]
+    [TestCase("free Take lost own Take Take", "Put, Put")]
+    [TestCase("free Take ok Take own Take ok Take", "Put, stop, Put, stop")]
+    [TestCase("free Take ok own Release Release", "Put, Delete")]
+    [TestCase("free Take lost Release own Release", "Put, Delete")]
+    [TestCase("own Release lost Release Release", "Delete, Delete")]
+    [TestCase("own Keep Later", "")]
+    [TestCase("free Later Release", "")]
+    [TestCase("free stale Take", "")]
+    [TestCase("free denied Take", "")]
+    [TestCase("other Take Release free Take", "Put")]
+    [TestCase("data Take Release", "")]
+    [TestCase("restarted Release", "Delete")]
+    [TestCase("restarted Take", "Put")]
+    [TestCase("rebooted Release", "Delete")]
+    [TestCase("namesake Take Release", "")]
+    [TestCase("clone Take Release", "")]
+    public void Inputs_lead_to_work(string inputs, string expected) => Play(inputs).Work.ShouldBe(expected);
+
+    [TestCase("own Keep", "Trial HasTurn: ")]
+    [TestCase("other Keep", "Trial None: ")]
+    [TestCase("denied Release", "Trial None: ")]
+    [TestCase("other Take", "Behind AwaitsTurn: waiting for its turn, which host2 has; if that host is lost, run: kvctl delete k")]
+    [TestCase("other Take 909 Take", "Rejected AwaitsTurn: waiting for its turn, which host2 has")]
+    [TestCase("other Take 907 Take", "Behind")]
+    [TestCase("other Take 900 other 9 Take", "Behind", Description = "the holder has put the key again")]
+    [TestCase("other Release 9999 Take", "Behind")]
+    [TestCase("other Take stale 9999 Later", "Behind AwaitsTurn: waiting for its turn, which needs a majority")]
+    [TestCase("denied Take", "Rejected AwaitsTurn: no right")]
+    [TestCase("data Take", "Behind AwaitsTurn: waiting for its turn, but 'k' has other data")]
+    public void A_report_says_who_has_the_turn(string inputs, string expected) => Play(inputs).Report.ShouldStartWith(expected);
+
+    private static (string Work, string Report) Play(string inputs)
+    {
+        var turn = new Turn("k"u8.ToArray(), s_self, "machine", TimeSpan.FromSeconds(10), new Random(1));
+        var (work, now, index) = (new List<string>(), TimeSpan.FromSeconds(10), 0UL);
+        foreach (var input in inputs.Split(' '))
+        {
+            if (int.TryParse(input, out var seconds)) now += TimeSpan.FromSeconds(seconds);
+            else if (Enum.TryParse<TurnNeed>(input, out var need)) Step(need);
+            else if (input is "ok" or "lost") turn.OnWritten(input == "ok", now);
+            else if (input == "stale") turn.OnStale();
+            else if (input == "denied") turn.OnDenied("no right");
+            else turn.OnSeen(ValueOf(input) is { } value ? new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null) : null);
+        }
+
+        var report = turn.Amend(new(ServiceState.Trial, Digests: null), now);
+        return (string.Join(", ", work), $"{report.State} {report.Marks}: {report.Reason}");
+
+        void Step(TurnNeed need)
+        {
+            for (var half = 0; half < 2; half++, now += TimeSpan.FromSeconds(0.5))
+            {
+                var (mayStop, write) = turn.Step(need, now);
+                if (mayStop) need = TurnNeed.Keep;
+                if (mayStop || write is not null) work.Add(mayStop ? "stop" : $"{write!.Value.Kind}");
+                write?.Condition.Kind.ShouldNotBe(default);
+            }
+        }
+    }
+
+    private static byte[]? ValueOf(string input) => input switch
+    {
+        "free" => null,
+        "data" => """{"host": 3}"""u8.ToArray(),
+        "own" => new TurnRecord(s_self, "machine", 9_000).Encode(),
+        "restarted" => new TurnRecord(s_self with { Id = 2 }, "machine", 4_000).Encode(),
+        "namesake" => new TurnRecord(s_self with { Id = 2 }, "machine", 6_000).Encode(),
+        "rebooted" => new TurnRecord(s_self with { Id = 2, Boot = 6 }, "machine", 90_000).Encode(),
+        "clone" => new TurnRecord(s_self with { Id = 2, Boot = 6 }, "another machine", 1).Encode(),
+        _ => new TurnRecord(s_self with { Id = 2, Host = "host2" }, "machine", 1).Encode(),
+    };
+}

@@ -1,0 +1,76 @@
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Services;
+
+/// <summary>`sync --wait`.</summary>
+[Parallelizable]
+internal sealed class DeployTests : RollingFixture
+{
+    private const string Undo = "--undo-on-failure";
+
+    private static string Records => Cluster.OutputOf("export", Env, "--format", "env");
+
+    [Test]
+    public void An_undo_reverts_replaced_added_and_deleted_keys_without_a_history()
+    {
+        Cluster.Done("put", $"{Env}OLD", "kept", "--ttl", "1h");
+        var (before, expiry) = (Records, ExpiryOf("OLD"));
+        Fleet(2);
+        var run = Deploy("A=bad\nNEW=1", Undo, "--prune", "--json").End();
+        (run.ExitCode, run.Json.GetProperty("result").GetString()).ShouldBe((10, "undone"), $"{run}");
+        run.Json.GetProperty("undone_keys").GetArrayLength().ShouldBe(3);
+        run.Json.GetProperty("verdict_after_undo").GetProperty("confirmed").GetBoolean().ShouldBeTrue();
+        (Records, ExpiryOf("OLD")).ShouldBe((before, expiry));
+    }
+
+    [Test]
+    public void A_failure_stays_without_the_option_and_a_repeat_waits_although_nothing_differs()
+    {
+        Fleet(1);
+        Deploy("A=bad").End().Out.ShouldEndWith("is still in place.\n");
+        var repeat = Deploy("A=bad", Undo).End();
+        (repeat.ExitCode, Records).ShouldBe((10, "A=bad"));
+
+        // The service was not current before this change, so its failure says nothing about it.
+        Deploy("A=bad\nB=1", Undo).End().Out.ShouldEndWith("the failure may have another cause.\n");
+        Deploy("A=2\nB=1", Undo).End().ExitCode.ShouldBe(0);
+    }
+
+    [Test]
+    public void Another_writers_change_is_never_undone()
+    {
+        var instance = Fleet(1)[0];
+        var deploy = Deploy("A=bad", Undo);
+        instance.Prints("bad\n");
+        Cluster.Done("put", $"{Env}B", "x");
+        (deploy.End().ExitCode, Records).ShouldBe((10, "A=bad\nB=x"));
+    }
+
+    [TestCase("signal", "kvctl was interrupted. The change was written, and is not undone.")]
+    [TestCase("revoke", "The change was written, and is not undone.")]
+    [TestCase("lost", "no service has failed with it for good.")]
+    public void A_wait_that_ends_without_a_failure_undoes_nothing(string cause, string lastLine)
+    {
+        Fleet(1)[0].Signal(BackgroundProcess.SigStop);
+        var deploy = Deploy("A=2", Undo, "--wait", cause == "lost" ? "3s" : "2m").Prints("Records added");
+        if (cause == "signal") deploy.Signal(BackgroundProcess.SigTerm);
+        if (cause == "revoke") Cluster.Done("token", "revoke", $"{Name}-deploy");
+        var run = deploy.End();
+        run.Out.ShouldEndWith($"{lastLine}\n");
+        (run.ExitCode, Records).ShouldBe((10, "A=2"));
+    }
+
+    private static string? ExpiryOf(string name) =>
+        Cluster.Operate("get", Env + name, "--quorum", "--json").Json.GetProperty("expires_at").GetString();
+
+    /// <summary>As a program, so that no history records it.</summary>
+    private static BackgroundProcess Deploy(string source, params string[] options)
+    {
+        var (file, token) = (Cluster.PathOf($"{Name}.env"), Cluster.PathOf($"{Name}.token"));
+        File.WriteAllText(file, $"{source}\n");
+        if (!File.Exists(token)) File.WriteAllText(token, Cluster.TokenFor($"{Name}-deploy", Env));
+        string[] wait = options.Contains("--wait") ? [] : ["--wait", "2m"];
+        return new(["KVCTL_MANUAL=false", "kvctl", "--endpoints", File.ReadAllText(token).Trim(), "sync", file, Env, .. wait, .. options]);
+    }
+}

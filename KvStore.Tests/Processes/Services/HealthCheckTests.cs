@@ -1,0 +1,105 @@
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Processes.BackgroundProcess;
+
+namespace KvStore.Tests.Processes.Services;
+
+/// <summary>`--check` of `exec` and `register`.</summary>
+[Parallelizable(ParallelScope.All)]
+internal sealed class HealthCheckTests : ServiceFixture
+{
+    private static string Prefix => SharedCluster.Prefix;
+
+    private string Marker => Cluster.PathOf($"check-{TestContext.CurrentContext.Test.ID}");
+
+    [TestCase("[ \"$A\" = '$(false) 1' ] && [ -z \"$NOTIFY_SOCKET$LISTEN_FDS\" ]")]
+    [TestCase("head -c 20000000 /dev/zero; head -c 20000000 /dev/zero >&2")]
+    [TestCase("[ -z \"$(cat)\" ]")]
+    [TestCase("echo >> $MARKER; [ $(wc -l < $MARKER) = 3 ]")]
+    public void A_check_that_succeeds_passes_the_trial_and_leaves_the_streams_alone(string check)
+    {
+        using var service = Exec(check);
+        service.Type("typed\n");
+        Shows("current");
+        service.Prints("running typed\n").Out.ShouldBe("running typed\n");
+    }
+
+    [Test]
+    public void What_a_check_leaves_behind_is_killed()
+    {
+        using var service = Exec("sleep 600 & echo $! > $MARKER; setsid sleep 600 & echo $! >> $MARKER");
+        Shows("current");
+        Pids().ShouldAllBe(pid => StateOf(pid) == null);
+    }
+
+    [Test]
+    public void A_check_times_out_and_dies_with_kvctl()
+    {
+        using var service = Exec("echo $$ >> $MARKER; exec sleep 600").Prints("the check timed out");
+        var pids = Eventually.Holds(Pids, all => all.Length == 2);
+        IsAlive(pids[0]).ShouldBeFalse();
+        service.Signal(SigKill);
+        Eventually.Holds(() => !IsAlive(pids[1]), TimeSpan.FromSeconds(4));
+    }
+
+    [TestCase("crul localhost", "exited with 127", "crul: not found")]
+    [TestCase("[ -e $MARKER ] || { echo \"no $A\" >&2; exit 7; }", "exited with 7", "no $(false) 1")]
+    public void A_failing_check_keeps_no_program_down_and_reports_none_of_its_output(string check, string failure, string error)
+    {
+        using var service = Exec(check);
+        Shows($"rejected  the check {failure}\n");
+        service.Error.Split('\n').Count(line => line.EndsWith(error, StringComparison.Ordinal)).ShouldBe(1, service.Error);
+        File.Exists($"{Marker}.fallback").ShouldBeFalse();
+        service.Type("typed\n");
+        service.Prints("running typed\n");
+        if (failure.EndsWith("127", StringComparison.Ordinal)) return;
+        File.WriteAllText(Marker, "");
+        Shows("current");
+    }
+
+    [Test]
+    public void A_record_exists_while_the_check_succeeds_and_until_the_stop_begins()
+    {
+        using var service = Start(
+            "register", Key, "up", "--check", $"test -e {Marker}", "--", "sh", "-c", "trap '' TERM; read line");
+        service.Prints("the check exited with 1");
+        ValueOf(Key).ShouldBeNull();
+        foreach (var value in (string?[])["up", null, "up"])
+        {
+            if (value is null) File.Delete(Marker);
+            else File.WriteAllText(Marker, "");
+            WaitForValue(Key, value);
+        }
+
+        service.Signal(SigTerm);
+        WaitForValue(Key, null);
+        service.Type("\n");
+        service.End().ExitCode.ShouldBe(0);
+    }
+
+    [Test]
+    public void A_checked_registration_outlasts_a_missing_right_and_ends_with_a_revocation()
+    {
+        var (cluster, name) = (SharedCluster.Secured, $"checked-{TestContext.CurrentContext.Test.ID}");
+        using var service = BackgroundProcess.Kvctl(cluster.TokenFor(name), "register", Key, "up", "--check", "true", "--", "sleep", "600");
+        service.Prints("cannot register the service");
+        cluster.Done("token", "update", name, "--prefix", $"{name}/", "--prefix", Prefix);
+        Eventually.Holds(() => cluster.Operate("get", Key).Out == "up\n");
+        cluster.Done("token", "revoke", name);
+        service.End().ExitCode.ShouldBe(7);
+    }
+
+    private int[] Pids() => File.Exists(Marker) ? [.. File.ReadAllLines(Marker).Select(int.Parse)] : [];
+
+    private BackgroundProcess Exec(string check)
+    {
+        Run("put", $"{Prefix}A", "$(false) 1").ExitCode.ShouldBe(0);
+        return new(
+            $"MARKER={Marker}", "NOTIFY_SOCKET=/nonexistent", "LISTEN_FDS=0", "kvctl", "--endpoints", Cluster.Endpoints, "exec",
+            "--env", Prefix, "--restart-on-change", "--fallback", $"{Marker}.fallback", "--trial", "100ms", "--check", check,
+            "--", "sh", "-c", "read line; echo running $line; exec sleep 600");
+    }
+
+    private void Shows(string text) =>
+        Eventually.Holds(() => Run("services", Prefix).Out, table => table.Contains($"  {text}", StringComparison.Ordinal));
+}
