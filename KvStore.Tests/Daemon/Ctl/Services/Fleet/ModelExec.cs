@@ -30,8 +30,9 @@ internal sealed class ModelExec : ModelKvctl
     {
         _choice = new ValueChoice(unit.Trial, world.Random) { HasCheck = unit.IsRolling };
         if (unit.Saved is not { } saved) return;
-        _choice.OnLoaded(saved, isProven: true);
+        _choice.OnLoaded(new ValueSet(saved.Records, saved.Variables), isProven: true);
         _passed = ValueOf(saved);
+        if (unit is { IsCut: true, IsRolling: true } && world.Pick(false, true)) ReadStale(saved.Records[0][0]);
     }
 
     public override string? Proven =>

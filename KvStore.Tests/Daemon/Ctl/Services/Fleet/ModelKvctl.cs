@@ -49,7 +49,7 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
         // A watch may lag.
         var shown = unit.IsCut ? _shown with { IsStale = world.Now >= unit.CutNoticedAt } : (false, unit.Local, unit.IsEmptied);
         var hasNews = shown != _shown || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
-        if (hasNews && (_seen is null || !world.Every(seconds: 2)))
+        if (hasNews && (_seen is null || !world.Every(seconds: 1)))
         {
             if (!unit.IsCut) _seen = world.Latest;
             var isSame = FailedWith is { } failed && failed.ValueText == _seen?.ValueText && shown.Item2 == _shown.Local;
@@ -66,6 +66,13 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     public virtual void Interrupt() => IsInterrupted = true;
 
     public void Kill() => (Status, Program) = (137, null);
+
+    /// <summary>A replica without a majority answers the first read with an old record.</summary>
+    protected void ReadStale(ScanRecord record)
+    {
+        (_seen, _shown, unit.CutNoticedAt) = (record, _shown with { IsStale = true }, world.Now);
+        OnWatch(isStale: true);
+    }
 
     protected abstract void OnWatch(bool isStale);
 

@@ -127,6 +127,7 @@ internal sealed class RollingRun(FleetWorld world)
     private void Restart(ModelUnit unit)
     {
         world.Tell($"{unit} is restarted");
+        if (world.Pick(false, true)) Cut(unit, world.Seconds(15, 25));
         if (world.Pick(false, true))
         {
             unit.Reboot(world.Seconds(3, 40));
