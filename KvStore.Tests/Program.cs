@@ -21,7 +21,8 @@ internal static class Program
         [Emulator.Verb, var kind, .. var descriptors] => Task.FromResult(NarrowDisks.Emulate(kind, descriptors)),
         [StarvedPoolTests.Verb, var connection] => Task.FromResult(StarvedPoolTests.Run(connection)),
         [SpawnTests.Verb, var program] => Task.FromResult(SpawnTests.Run(program)),
-        [ReportingTests.Verb, var connection, var prefix] => Task.FromResult(ReportingTests.RunProgram(connection, prefix)),
+        [ReportingTests.Verb, var connection, var prefix] =>
+            Task.FromResult(ReportingTests.RunProgram(connection, prefix)),
         [PublicApi.Verb, var folder] => Task.FromResult(PublicApi.Record(folder)),
         _ => RunTestsAsync(args),
     };

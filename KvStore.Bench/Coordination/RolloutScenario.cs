@@ -12,7 +12,8 @@ internal static class RolloutScenario
     private const string Prefix = "{rollout}/env/", Turn = "{rollout}/turn";
     private const int TrialMs = 100, Rounds = 3;
 
-    public static async Task<IReadOnlyList<Cost>> MeasureAsync(KvdCluster cluster, int instances, CancellationToken cancellation)
+    public static async Task<IReadOnlyList<Cost>> MeasureAsync(
+        KvdCluster cluster, int instances, CancellationToken cancellation)
     {
         await using KvClient client = await cluster.ConnectAsync(cancellation);
         await client.PutAsync($"{Prefix}ROUND", "first", cancellation: cancellation);
@@ -23,7 +24,8 @@ internal static class RolloutScenario
                 "exec", "--env", Prefix, "--restart-on-change", "--rolling", Turn, "--trial", $"{TrialMs}ms",
                 "--check", "true", "--", "sleep", "infinity");
             for (int number = 0; number < instances; number++)
-                services.Add(ServerProcess.Start($"instance{number}", kvctl, exec, $"{cluster.DataPath}/instance{number}.log"));
+                services.Add(
+                    ServerProcess.Start($"instance{number}", kvctl, exec, $"{cluster.DataPath}/instance{number}.log"));
             await ConfirmAsync(cluster, instances, cancellation);
             var rounds = new List<(double CpuMs, double Ms)>();
             for (int round = 0; round < Rounds; round++)
@@ -34,8 +36,10 @@ internal static class RolloutScenario
 
             return
             [
-                new("CPU time of the nodes for a turn", rounds.Select(round => round.CpuMs).Order().ElementAt(Rounds / 2), "ms"),
-                new("time of a turn beyond its trial", rounds.Select(round => round.Ms).Order().ElementAt(Rounds / 2), "ms"),
+                new("CPU time of the nodes for a turn", rounds.Select(round => round.CpuMs).Order().ElementAt(
+                    Rounds / 2), "ms"),
+                new("time of a turn beyond its trial", rounds.Select(round => round.Ms).Order().ElementAt(Rounds / 2),
+                    "ms"),
             ];
         }
         finally
@@ -45,7 +49,9 @@ internal static class RolloutScenario
         }
     }
 
-    /// <summary>It counts the turns with one watch, because a wait for the services would cost the nodes more.</summary>
+    /// <summary>
+    /// It counts the turns with one watch, because a wait for the services would cost the nodes more.
+    /// </summary>
     private static async Task<(double CpuMs, double Ms)> RollAsync(
         KvdCluster cluster, KvClient client, int instances, string value, CancellationToken cancellation)
     {
@@ -56,12 +62,14 @@ internal static class RolloutScenario
         await client.PutAsync($"{Prefix}ROUND", value, cancellation: cancellation);
         for (int ended = 0; ended < instances && await updates.MoveNextAsync();)
             ended += updates.Current.Events.Count(static change => change.Kind == WatchEventKind.Delete);
-        return (1_000 * (cluster.CpuSeconds - cpuBefore) / instances, (clock.Elapsed.TotalMilliseconds / instances) - TrialMs);
+        return (1_000 * (cluster.CpuSeconds - cpuBefore) / instances,
+            (clock.Elapsed.TotalMilliseconds / instances) - TrialMs);
     }
 
     private static async Task ConfirmAsync(KvdCluster cluster, int instances, CancellationToken cancellation)
     {
-        (string kvctl, string[] words) = cluster.CommandLine("services", Prefix, "--min", $"{instances}", "--wait", "1m");
+        (string kvctl, string[] words) = cluster.CommandLine(
+            "services", Prefix, "--min", $"{instances}", "--wait", "1m");
         CommandRun run = await CommandRun.RunAsync(kvctl, words, cancellation);
         if (run.ExitCode != 0)
             throw new LoadFailedException($"the rollout is not confirmed: {run.Output}{run.Errors}");

@@ -127,7 +127,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         }
     }
 
-    /// <summary>Returns the rights of this invocation's token. Null without a token, or if the nodes cannot tell.</summary>
+    /// <summary>
+    /// Returns the rights of this invocation's token. Null without a token, or if the nodes cannot tell.
+    /// </summary>
     public async Task<AccessToken?> OwnTokenAsync(KvClient client)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: interrupted);

@@ -28,9 +28,11 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
         get
         {
             // A host may be lost before it has reported its turn.
-            var holders = Reports.Where(one => one.Report.Has(ServiceMarks.HasTurn) || StateOf(one) == ServiceState.Silent)
+            var holders = Reports.Where(
+                one => one.Report.Has(ServiceMarks.HasTurn) || StateOf(one) == ServiceState.Silent)
                 .ToLookup(received => received.Report.Process.Host);
-            var waits = Reports.Where(received => received.IsRecent(0)).Select(received => TurnWait.Of(received.Report));
+            var waits = Reports.Where(received => received.IsRecent(0))
+                .Select(received => TurnWait.Of(received.Report));
             return waits.OfType<TurnWait>().Distinct().Select(wait => HaltOf(wait, holders[wait.Host])).OfType<string>()
                 .Order(StringComparer.Ordinal).Take(MaxHalts);
         }

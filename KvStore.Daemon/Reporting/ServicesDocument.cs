@@ -29,9 +29,11 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             row => row.Report.Sources.Select(part => part.Source), "what it watches, as far as the caller may read it")
         .Add("state", Shape.Word<ServiceState>(), row => row.State, "its state")
         .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
-        .Add("failed", Shape.Flag, row => row.Problem == RolloutProblem.Failed, "whether it causes the blocker `failed`")
+        .Add(
+            "failed", Shape.Flag, row => row.Problem == RolloutProblem.Failed, "whether it causes the blocker `failed`")
         .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
-        .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf, "whether it has the turn of a rollout, or waits for it")
+        .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf,
+            "whether it has the turn of a rollout, or waits for it")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
         .Add("detail", Shape.OptionalText, DetailOf, "human-readable reason for the state; it never has a value")
         .Add("uptime_ms", Shape.Integer, row => row.Report.UptimeMs, "how long it had run at its last report")
@@ -102,7 +104,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             shared.Contains((process.Unit, process.Host)) ? $"{process.Unit} ({process.Program})" : process.Title;
 
         // A crash loop leaves many equal rows.
-        var lines = Rows.CountBy(row => (TitleOf(row.Report.Process), row.Report.Process.Host, row.State, DetailOf(row)));
+        var lines = Rows.CountBy(
+            row => (TitleOf(row.Report.Process), row.Report.Process.Host, row.State, DetailOf(row)));
         foreach (var ((title, host, state, detail), count) in lines)
         {
             var note = count > 1 ? $"{detail} ({count} processes)".TrimStart() : detail;
@@ -123,11 +126,13 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     {
         var detail = row switch
         {
-            { State: ServiceState.Silent, Problem: RolloutProblem.Failed } => $"{Silence()}; before: {row.Report.Reason}",
+            { State: ServiceState.Silent, Problem: RolloutProblem.Failed } =>
+                $"{Silence()}; before: {row.Report.Reason}",
             { State: ServiceState.Silent } => Silence(),
             _ when row.State != row.Report.State => "it has not applied the last change",
             { State: ServiceState.Exited, Problem: RolloutProblem.Pending } =>
-                $"{row.Report.Reason} soon after its start, so its successor must run for {ServiceReport.EarlyCrashMs / 1_000} s",
+                $"{row.Report.Reason} soon after its start, so its successor must run for "
+                + $"{ServiceReport.EarlyCrashMs / 1_000} s",
             { State: ServiceState.Current, IsConfirmed: true, Problem: not null } => Silence(),
             { State: ServiceState.Stopped, Problem: not null } => $"it counts for {SilentAfterSeconds} s, because it may be restarting",
             { State: ServiceState.Current, IsConfirmed: false } when row.Report.Has(ServiceMarks.IsStandby) =>
@@ -155,7 +160,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             : $"Confirmed: {Services(running.Count, "has", "have")} reported the current values within the last "
                 + $"{SpokenDuration.Of(age)}. --wait asks for new reports.\n";
         if (NodesWith(ReportCoverage.Missing).ToList() is [_, ..] missing)
-            text += $"Warning: {Spoken.And(missing)} did not answer, and may know of a service that the others do not.\n";
+            text += $"Warning: {Spoken.And(missing)} did not answer, "
+                + "and may know of a service that the others do not.\n";
         var absent = Verdict.Services.Select(NameOf).Except(running.Select(NameOf)).Count();
         return absent == 0 || Verdict.Goal.MinServices is not null
             ? text
@@ -192,8 +198,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         RolloutProblem.NoServices =>
             $"no running service{Called()} reports"
             + $"{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(ShownPrefix)}'")}. {Others()}{Reporters}",
-        _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, and --min asks for {Verdict.Goal.MinServices}. "
-            + $"{Others()}{Reporters}",
+        _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, "
+            + $"and --min asks for {Verdict.Goal.MinServices}. {Others()}{Reporters}",
     };
 
     private string Called() => Verdict.AbsentNames is []
@@ -205,7 +211,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         var titles = Verdict.Reports.Select(one => one.Report.Process).Where(process => !Verdict.Goal.Covers(process))
             .Select(process => process.Title).Distinct().Order(StringComparer.Ordinal)
             .Select(title => EscapedText.Shortened(Escaped(title))).ToList();
-        if (titles.Count > MaxNames) titles = [.. titles[..MaxNames], $"{HumanText.Count(titles.Count - MaxNames)} more"];
+        if (titles.Count > MaxNames)
+            titles = [.. titles[..MaxNames], $"{HumanText.Count(titles.Count - MaxNames)} more"];
         return titles is [] ? "" : $"--service leaves out {Spoken.And(titles)}. ";
     }
 

@@ -108,7 +108,9 @@ internal sealed class FallbackFile(
         }
     }
 
-    /// <summary><see cref="Command"/> has finished by itself, so it may be a job, whose next run may be shorter.</summary>
+    /// <summary>
+    /// <see cref="Command"/> has finished by itself, so it may be a job, whose next run may be shorter.
+    /// </summary>
     public void ForgetCommand()
     {
         lock (_gate) _ = Attempt("write", "", stored => stored.DeleteCommand(ProvenCommand.Encode(Command!)));

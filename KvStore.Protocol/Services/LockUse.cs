@@ -1,6 +1,8 @@
 namespace KvStore.Protocol.Services;
 
-/// <summary>The lock under which a service's program runs, or for which it waits. The reason of a report names it.</summary>
+/// <summary>
+/// The lock under which a service's program runs, or for which it waits. The reason of a report names it.
+/// </summary>
 /// <param name="Key">As text for people.</param>
 internal sealed record LockUse(string Key, bool IsWaiting)
 {

@@ -44,13 +44,16 @@ internal sealed class ReportComposer
         };
         var sources = _report.Sources
             .Select((part, place) => (part.Source, standing.Digests?[place] ?? RecordDigest.Unknown)).ToList();
-        var next = _report with { State = standing.State, Reason = Fit(standing.Reason), IsUnsaved = standing.IsUnsaved };
+        var next =
+            _report with { State = standing.State, Reason = Fit(standing.Reason), IsUnsaved = standing.IsUnsaved };
         if (HasEnded || (next == _report && marks == _marks && sources.SequenceEqual(_report.Sources))) return false;
         (_report, _marks) = (next with { Sources = sources }, marks);
         return true;
     }
 
-    /// <summary>Sets the last state. An exit keeps the failure of the last standing, and a clean stop does not.</summary>
+    /// <summary>
+    /// Sets the last state. An exit keeps the failure of the last standing, and a clean stop does not.
+    /// </summary>
     public bool End(ServiceState state, string reason) =>
         Set(new ServiceStanding(state, [.. _report.Sources.Select(part => part.Digest)], reason)
         {

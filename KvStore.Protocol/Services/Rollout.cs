@@ -9,7 +9,9 @@ namespace KvStore.Protocol.Services;
 /// <param name="waitBeganMs">Only later reports confirm. Null if the last reports do.</param>
 internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
 {
-    /// <summary>The time that a service manager gets to restart a failed service, before the failure ends a wait.</summary>
+    /// <summary>
+    /// The time that a service manager gets to restart a failed service, before the failure ends a wait.
+    /// </summary>
     private const int RestartMs = 12_000;
 
     /// <summary>The last report of each process. It stays when its nodes restart or stop answering.</summary>
@@ -22,7 +24,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     private ServicesReply _reply = new([], []);
     private long _nowMs;
 
-    /// <summary>The judged sources of running and failed services whose records the caller has not supplied yet.</summary>
+    /// <summary>
+    /// The judged sources of running and failed services whose records the caller has not supplied yet.
+    /// </summary>
     public IReadOnlyList<ServiceSource> UnreadSources =>
     [
         .. _reports.Values.Where(received => IsRunning(received) || received.Report.Has(ServiceMarks.HasFailed))
@@ -62,8 +66,10 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         if (goal.IgnoresLost) ForgetReplacedContainers(confirmed);
         var restarted = RestartedCrashes();
         var rows = _reports.Values
-            .Select(received => RowOf(received, confirmed.Contains(received.Key), restarted.Contains(received.Key))).ToList();
-        var running = _reports.Values.Where(received => confirmed.Contains(received.Key) && IsRunning(received)).ToList();
+            .Select(received => RowOf(received, confirmed.Contains(received.Key), restarted.Contains(received.Key)))
+            .ToList();
+        var running = _reports.Values.Where(received => confirmed.Contains(received.Key) && IsRunning(received))
+            .ToList();
         var together = CountTogether(running);
         var absent = goal.Names.Where(name => !running.Exists(one => one.Report.Process.IsCalled(name))).ToList();
         var problems = ProblemsOfAnswer().Concat(rows.Select(row => row.Problem).OfType<RolloutProblem>()).ToHashSet();
@@ -94,19 +100,26 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         return Math.Max(together, Math.Min(running.Count, 1));
     }
 
-    /// <summary>Returns the confirmed processes. A standby is one only while a confirmed process runs its program under its lock.</summary>
+    /// <summary>
+    /// Returns the confirmed processes. A standby is one only while a confirmed process runs its program under its
+    /// lock.
+    /// </summary>
     private HashSet<(string, ulong)> Confirm()
     {
         var isStandby = _reports.Values.Where(Confirms).ToLookup(one => one.Report.Has(ServiceMarks.IsStandby));
         _confirmed.UnionWith(isStandby[false].Select(received => received.Key));
         var proven = _confirmed.Select(key => _reports[key]).Where(IsRunning).Select(received => received.Report)
-            .Select(report => (report.Process.Program, Lock: report.IsLegacy ? null : LockUse.KeyOf(report))).ToHashSet();
-        var standbys = isStandby[true].Where(one => proven.Contains((one.Report.Process.Program, LockUse.KeyOf(one.Report)))
+            .Select(report => (report.Process.Program, Lock: report.IsLegacy ? null : LockUse.KeyOf(report)))
+            .ToHashSet();
+        var standbys = isStandby[true].Where(
+            one => proven.Contains((one.Report.Process.Program, LockUse.KeyOf(one.Report)))
             || proven.Contains((one.Report.LegacyProgram, null)));
         return [.. _confirmed, .. standbys.Select(received => received.Key)];
     }
 
-    /// <summary>A container returns under another host name, so a later, confirmed run of its program is its successor.</summary>
+    /// <summary>
+    /// A container returns under another host name, so a later, confirmed run of its program is its successor.
+    /// </summary>
     private void ForgetReplacedContainers(HashSet<(string, ulong)> confirmed)
     {
         var containers = _reports.Values.Where(received => received.Report.Process.Unit is "")
@@ -163,7 +176,8 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     /// <summary>Returns the early crashes whose successors run, but may still crash in the same way.</summary>
     private HashSet<(string, ulong)> RestartedCrashes()
     {
-        var crashes = _reports.Values.Where(received => received.Report.IsEarlyCrash).ToLookup(received => received.Name);
+        var crashes = _reports.Values.Where(received => received.Report.IsEarlyCrash)
+            .ToLookup(received => received.Name);
         return
         [
             .. _reports.Values.Where(received => crashes.Contains(received.Name) && IsRunning(received))
@@ -173,7 +187,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         ];
     }
 
-    /// <summary>A run outside any unit that has never worked, as from a shell, says nothing about other records.</summary>
+    /// <summary>
+    /// A run outside any unit that has never worked, as from a shell, says nothing about other records.
+    /// </summary>
     private static bool IsStray(ServiceReport report) =>
         report is { State: ServiceState.Exited, Process.Unit: "", IsLegacy: false }
         && !report.Has(ServiceMarks.HasPassed);

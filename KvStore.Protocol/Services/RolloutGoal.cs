@@ -2,7 +2,9 @@ namespace KvStore.Protocol.Services;
 
 /// <summary>What the caller wants to have confirmed.</summary>
 /// <param name="Prefix">Only the sources that overlap it are judged.</param>
-/// <param name="MinServices">So many confirmed processes must run together. Null if the caller does not know: then one.</param>
+/// <param name="MinServices">
+/// So many confirmed processes must run together. Null if the caller does not know: then one.
+/// </param>
 /// <param name="IgnoresLost">Whether a process may vanish without a successor.</param>
 internal sealed record RolloutGoal(byte[] Prefix, int? MinServices = null, bool IgnoresLost = false)
 {

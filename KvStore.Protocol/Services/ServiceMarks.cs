@@ -9,7 +9,9 @@ internal enum ServiceMarks : ushort
     /// <summary>The process has been current at some time.</summary>
     HasPassed = 1,
 
-    /// <summary>It has failed with the records that its digests name, and has not passed a trial with them since.</summary>
+    /// <summary>
+    /// It has failed with the records that its digests name, and has not passed a trial with them since.
+    /// </summary>
     HasFailed = 2,
 
     /// <summary>Its program waits for a lock, so it has proven nothing.</summary>

@@ -21,7 +21,9 @@ internal sealed record ServiceProcess(ulong Id, string Host, string Unit, string
     /// <summary>What people call the service.</summary>
     public string Title => Unit is "" ? Program : Unit;
 
-    /// <summary>Whether a user means this service. ".service" is optional, and a template stands for its instances.</summary>
+    /// <summary>
+    /// Whether a user means this service. ".service" is optional, and a template stands for its instances.
+    /// </summary>
     public bool IsCalled(string name)
     {
         var template = Unit.IndexOf('@') is var at and >= 0 ? $"{Unit[..at]}@.service" : Unit;

@@ -32,13 +32,17 @@ internal sealed record ServiceReport(
     /// <summary>The time that a report is assumed to need at most on its way to any node.</summary>
     public const int TransitMs = 1_000;
 
-    /// <summary>A process that crashes sooner after its start may be in a crash loop, although it passes each trial.</summary>
+    /// <summary>
+    /// A process that crashes sooner after its start may be in a crash loop, although it passes each trial.
+    /// </summary>
     public const int EarlyCrashMs = 60_000;
 
     private const long MaxTimeMs = 1L << 48;
     private const ulong HasMarks = 1UL << 63;
 
-    /// <summary>Whether release 0.6 has sent it. That release knows no marks, and cuts the host's name at a dot.</summary>
+    /// <summary>
+    /// Whether release 0.6 has sent it. That release knows no marks, and cuts the host's name at a dot.
+    /// </summary>
     public bool IsLegacy => Sequence < HasMarks;
 
     /// <summary>Release 0.6 names the changed keys only in an exit that ends a trial.</summary>
@@ -57,7 +61,9 @@ internal sealed record ServiceReport(
 
     public bool HasEnded => State is ServiceState.Stopped or ServiceState.Exited;
 
-    /// <summary>Whether the process has passed a trial, and has then crashed within <see cref="EarlyCrashMs"/>.</summary>
+    /// <summary>
+    /// Whether the process has passed a trial, and has then crashed within <see cref="EarlyCrashMs"/>.
+    /// </summary>
     public bool IsEarlyCrash => State == ServiceState.Exited && UptimeMs <= EarlyCrashMs
         && Has(ServiceMarks.HasPassed) && !Has(ServiceMarks.HasFailed);
 

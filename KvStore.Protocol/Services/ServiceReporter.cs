@@ -39,8 +39,8 @@ internal sealed class ServiceReporter(
     /// <summary>Why the service cannot report, or null.</summary>
     public string? Problem => _composer.Fits
         ? null
-        : $"'kvctl services' will not list this service, because its prefixes exceed the {ServiceReport.MaxBytes >> 10} "
-            + "KiB of a report: use fewer or shorter prefixes";
+        : "'kvctl services' will not list this service, because its prefixes exceed the "
+            + $"{ServiceReport.MaxBytes >> 10} KiB of a report: use fewer or shorter prefixes";
 
     /// <summary>Sets the state. It does nothing if the state is the same as before, or the service has ended.</summary>
     public void Report(ServiceStanding standing)

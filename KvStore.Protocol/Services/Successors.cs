@@ -1,6 +1,8 @@
 namespace KvStore.Protocol.Services;
 
-/// <summary>Some processes with one name. It tells in constant time whether one of them follows another process.</summary>
+/// <summary>
+/// Some processes with one name. It tells in constant time whether one of them follows another process.
+/// </summary>
 internal sealed class Successors
 {
     private readonly ReceivedReport? _newest;
@@ -13,14 +15,19 @@ internal sealed class Successors
         _newest = _newestOfBoot.Values.MaxBy(one => one.StartedMs);
     }
 
-    /// <summary>Returns the reports that no longer matter: they are not recent, and a later process replaces them.</summary>
-    /// <param name="isRevoked">Whether a report's token is revoked. Only then may its successor have another token.</param>
+    /// <summary>
+    /// Returns the reports that no longer matter: they are not recent, and a later process replaces them.
+    /// </summary>
+    /// <param name="isRevoked">
+    /// Whether a report's token is revoked. Only then may its successor have another token.
+    /// </param>
     public static List<ReceivedReport> ReplacedAmong(
         IReadOnlyCollection<ReceivedReport> reports, long nowMs, Func<ReceivedReport, bool> isRevoked)
     {
         if (reports.All(report => report.IsRecent(nowMs))) return [];
         var withinToken = reports.GroupBy(report => (report.Token, report.Name)).SelectMany(all => Replaced(all, all));
-        var acrossTokens = reports.GroupBy(report => report.Name).SelectMany(all => Replaced(all, all)).Where(isRevoked);
+        var acrossTokens = reports.GroupBy(report => report.Name).SelectMany(all => Replaced(all, all))
+            .Where(isRevoked);
         return [.. withinToken.Concat(acrossTokens).Concat(AcrossReleases(reports)).Where(old => !old.IsRecent(nowMs))];
     }
 
@@ -42,7 +49,8 @@ internal sealed class Successors
     /// A failure stays until a successor has passed a trial. Of a crash loop, only the first and the last failure stay.
     /// An early crash stays until a successor has ended, or has run for longer.
     /// </summary>
-    private static IEnumerable<ReceivedReport> Replaced(IEnumerable<ReceivedReport> olds, IEnumerable<ReceivedReport> news)
+    private static IEnumerable<ReceivedReport> Replaced(
+        IEnumerable<ReceivedReport> olds, IEnumerable<ReceivedReport> news)
     {
         if (!olds.Concat(news).DistinctBy(report => report.Key).Skip(1).Any()) return [];
         var any = new Successors(news);

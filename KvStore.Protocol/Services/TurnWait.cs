@@ -1,13 +1,16 @@
 namespace KvStore.Protocol.Services;
 
-/// <summary>The reason of a service that waits for its turn. A reader shows the remedy only if the rollout has halted.</summary>
+/// <summary>
+/// The reason of a service that waits for its turn. A reader shows the remedy only if the rollout has halted.
+/// </summary>
 /// <param name="Host">The host that has the turn.</param>
 /// <param name="Remedy">The command that frees the turn.</param>
 internal sealed record TurnWait(string Host, string Remedy)
 {
     public const string Waiting = "waiting for its turn";
 
-    private const string BeforeHost = $"{Waiting}, which ", AfterHost = " has", BeforeRemedy = "; if that host is lost, run: ";
+    private const string BeforeHost = $"{Waiting}, which ", AfterHost = " has",
+        BeforeRemedy = "; if that host is lost, run: ";
 
     public string Detail => BeforeHost + Host + AfterHost;
 

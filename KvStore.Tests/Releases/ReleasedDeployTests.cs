@@ -79,7 +79,8 @@ internal sealed class ReleasedDeployTests
     {
         var kvd = new ReleaseBuild(commit).Program;
         Form(commit, ClusterOptions.Secured with { Program = kvd, HasFailover = true });
-        Install("credentials/kvd", Cluster.OutputOf("token", "create", "roll", "--prefix", "turn", "--read-prefix", Prefix));
+        Install("credentials/kvd", Cluster.OutputOf(
+            "token", "create", "roll", "--prefix", "turn", "--read-prefix", Prefix));
         _options = "--rolling turn --check true";
         RunServices(Current, Current, $"'{kvd}' ctl");
         Sync("2").ExitCode.ShouldBe(0);
@@ -87,7 +88,8 @@ internal sealed class ReleasedDeployTests
         _services.Take(2).Count(service => service.Out == "1\n2\n").ShouldBe(1);
 
         ProcessResult Sync(string port) => Kvctl.Run(
-            File.ReadAllText(Cluster.PathOf("deploy.token")).Trim(), "sync", Install("shop.env", $"PORT={port}"), Prefix,
+            File.ReadAllText(Cluster.PathOf("deploy.token")).Trim(), "sync", Install("shop.env", $"PORT={port}"),
+            Prefix,
             "--wait", "100s", "--min", "3", "--undo-on-failure");
     }
 

@@ -78,7 +78,8 @@ internal sealed class RealProgramTests
             Restart=always
             """);
         host.Run($$"""
-            echo '{"per_hour": 1}' > /srv.json; chown daemon /srv.json; chmod 600 /srv.json; ln -s /srv.json /etc/limits.json
+            echo '{"per_hour": 1}' > /srv.json; chown daemon /srv.json; chmod 600 /srv.json
+            ln -s /srv.json /etc/limits.json
             systemctl start mailer
             kvctl put {{Key}} '{"per_hour": 2}'
             systemd-run --unit limits kvctl watch --key {{Key}} -- /usr/local/bin/render /etc/limits.json mailer
@@ -88,7 +89,8 @@ internal sealed class RealProgramTests
 
         host.Run($"kvctl put {Key} '{{\"per_huor\": 3}}'");
         host.Try(Wait).Out.ShouldMatch(@"limits\.service +host2 +rejected");
-        Eventually.Holds(() => host.Try("systemctl is-failed mailer").ExitCode == 0, what: "the start limit is reached");
+        Eventually.Holds(
+            () => host.Try("systemctl is-failed mailer").ExitCode == 0, what: "the start limit is reached");
         host.Run($"kvctl put {Key} '{{\"per_hour\": 4}}'; {Wait}; systemctl is-active mailer");
         host.Run("ls /srv.json*").ShouldBe("/srv.json");
 
@@ -105,7 +107,8 @@ internal sealed class RealProgramTests
     {
         Host.Run($"kvctl put {{shop}}/env/URL https://{upstream}/");
         Host.Run($"systemctl start {string.Join(' ', s_programs.Select(program => $"app-{program.Name}"))}");
-        Host.Run("kvctl services {shop}/env/ --min 4 --wait 55s").ShouldMatch(@"DETAIL\n(app-\S+ +host1 +current\n){4}Conf");
+        Host.Run("kvctl services {shop}/env/ --min 4 --wait 55s")
+            .ShouldMatch(@"DETAIL\n(app-\S+ +host1 +current\n){4}Conf");
         Answers().ShouldAllBe(answer => answer == upstream);
         Host.Run("kvctl check").ShouldNotContain("app-");
     }
@@ -130,7 +133,8 @@ internal sealed class RealProgramTests
         Host.Install("/srv/crashes.js", $"{Server}\nmain();");
         Host.Install("/srv/package.json", """{"scripts": {"start": "node logs-errors.js 8003"}}""");
         Host.Install("/srv/tee.sh", "#!/bin/sh\nnode /srv/crashes.js 8004 2>&1 | tee -a /tmp/log\n", "755");
-        Host.Install("/etc/kvd/tokens/shop", Host.Run("kvctl token create shop --role read --prefix {shop}/env/"), "600");
+        Host.Install(
+            "/etc/kvd/tokens/shop", Host.Run("kvctl token create shop --role read --prefix {shop}/env/"), "600");
         foreach (var (name, _, command) in s_programs)
         {
             Host.Install($"/etc/systemd/system/app-{name}.service", $$"""

@@ -29,7 +29,9 @@ internal sealed partial class RollingFleet : IDisposable
             return [mode.encode()]
         """;
 
-    /// <summary>Each line has the number of instances that serve, and whether a request through nginx has succeeded.</summary>
+    /// <summary>
+    /// Each line has the number of instances that serve, and whether a request through nginx has succeeded.
+    /// </summary>
     private const string Client = """
         import time, urllib.request
         def works(host):
@@ -61,7 +63,8 @@ internal sealed partial class RollingFleet : IDisposable
 
     /// <summary>The guide's command, with a token that may only write the prefix.</summary>
     public static string Deploy(string mode, string wait = "50s") =>
-        $"mkdir -p /root/{mode}; cd /root/{mode}; printf 'PORT=8080\\nMODE={mode}\\n' > shop.env; KVCTL_TOKEN_FILE=/root/token "
+        $"mkdir -p /root/{mode}; cd /root/{mode}; printf 'PORT=8080\\nMODE={mode}\\n' > shop.env; "
+        + "KVCTL_TOKEN_FILE=/root/token "
         + GuideCommand().Match(Manual.Examples.Read("docs/how-to/deploy-a-change.md")).Value.Replace("3m", wait);
 
     /// <summary>Forgets what the client and the instances have recorded.</summary>
@@ -74,7 +77,8 @@ internal sealed partial class RollingFleet : IDisposable
     public (int FewestServing, int Failed, int Sent) Requests()
     {
         var lines = Hosts[0].Run("cat /root/requests").Split('\n');
-        return (lines.Min(line => int.Parse(line[..1], CultureInfo.InvariantCulture)), lines.Count(line => line[^1] == '0'), lines.Length);
+        return (lines.Min(line => int.Parse(line[..1], CultureInfo.InvariantCulture)), lines.Count(
+            line => line[^1] == '0'), lines.Length);
     }
 
     /// <summary>The hosts on which the program has started since <see cref="Reset"/>.</summary>

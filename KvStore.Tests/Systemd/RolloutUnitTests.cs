@@ -74,7 +74,8 @@ internal sealed class RolloutUnitTests
         var holder = Holder();
         holder.Run("systemctl kill -s STOP shop kvd");
         var other = _fleet.Hosts.First(host => host != holder);
-        Expect(await deploy, 10, $"{holder.Name} has the turn.*kvctl delete '{{shop}}/rollout'.*kvctl undo.*still in place");
+        Expect(await deploy, 10,
+            $"{holder.Name} has the turn.*kvctl delete '{{shop}}/rollout'.*kvctl undo.*still in place");
         other.Try("kvctl check").Out.ShouldContain("kvctl delete '{shop}/rollout'");
         other.Try("kvctl doctor").Out.ShouldContain("wait for their turn");
         _fleet.Restarted().ShouldBeSubsetOf([holder]);
@@ -158,7 +159,8 @@ internal sealed class RolloutUnitTests
         Operator.Run("kvctl get {shop}/env/MODE --quorum").ShouldBe(mode);
         _fleet.AllServe(mode);
         _fleet.Requests().FewestServing.ShouldBe(2);
-        Eventually.Holds(() => Operator.Try("kvctl get {shop}/rollout --quorum").ExitCode == 3, what: "the turn is free");
+        Eventually.Holds(
+            () => Operator.Try("kvctl get {shop}/rollout --quorum").ExitCode == 3, what: "the turn is free");
     }
 
     private void Report(string mode, Stopwatch clock) =>

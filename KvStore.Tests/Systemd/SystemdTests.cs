@@ -293,7 +293,8 @@ internal sealed class SystemdTests
         {
             var unit = unitOf(host);
             host.Install($"{Units}/{service}.service", unit);
-            host.Install(unit.Split('\n').Single(line => line.Contains(" -- ", StringComparison.Ordinal)).Split(' ')[^1], script, "755");
+            host.Install(unit.Split('\n').Single(line => line.Contains(" -- ", StringComparison.Ordinal)).Split(
+                ' ')[^1], script, "755");
         }
     }
 

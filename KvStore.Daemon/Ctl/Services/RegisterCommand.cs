@@ -61,7 +61,9 @@ internal sealed class RegisterCommand : CtlCommand
         }
     }
 
-    /// <summary>The records go as soon as kvctl is told to stop, so that a load balancer can drain the program.</summary>
+    /// <summary>
+    /// The records go as soon as kvctl is told to stop, so that a load balancer can drain the program.
+    /// </summary>
     private static async Task<(ChildExit, KvException? Refusal)> RunCheckedAsync(
         ChildCommand command, CheckedRegistration registration, CtlContext context)
     {

@@ -6,7 +6,9 @@ internal sealed class Wakeup : IDisposable
     private readonly Lock _gate = new();
     private CancellationTokenSource? _source = new();
 
-    /// <summary>Returns the token for one round of the loop. Take it before you read what <see cref="Set"/> announces.</summary>
+    /// <summary>
+    /// Returns the token for one round of the loop. Take it before you read what <see cref="Set"/> announces.
+    /// </summary>
     public CancellationToken Next()
     {
         lock (_gate) return (_source!.IsCancellationRequested ? _source = new() : _source).Token;

@@ -137,6 +137,7 @@ export const showAffectedServices = async key => {
   if (!answer || signal.aborted) return;
   const affected = answer.services.filter(row => isRunning(row) && watches(row, key)).length;
   if (affected > 0) {
-    show($('editor-services'), `A save restarts or reloads ${count(affected)} ${affected === 1 ? 'service' : 'services'}.`);
+    const noun = affected === 1 ? 'service' : 'services';
+    show($('editor-services'), `A save restarts or reloads ${count(affected)} ${noun}.`);
   }
 };

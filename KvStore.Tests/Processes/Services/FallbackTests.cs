@@ -53,7 +53,8 @@ internal sealed class FallbackTests
         const string Piped = "{ echo start $A; [ $A != bad ] || exit 3; read status; } | cat";
         using (var first = Start(script: Piped)) Eventually.Holds(() => File.Exists($"{_path}.command"));
         Put("A", "bad");
-        using (var job = Start(trial: "1h", "echo start $A")) (job.End().ExitCode, job.Out).ShouldBe((0, "start bad\n"));
+        using (var job = Start(trial: "1h", "echo start $A"))
+            (job.End().ExitCode, job.Out).ShouldBe((0, "start bad\n"));
         using var service = Start(trial: "1h", Piped).Prints("start bad\nstart 1\n");
         service.Prints("exited with status 0; changed: A");
     }
@@ -78,11 +79,13 @@ internal sealed class FallbackTests
     public void Only_a_command_that_does_nothing_but_wait_for_a_lock_is_a_standby(string script, bool isStandby)
     {
         var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
-        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x").Prints("held");
+        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x")
+            .Prints("held");
         using var service = BackgroundProcess.Kvctl(
             token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "3s", "--",
             "sh", "-c", script.Replace("$LOCK", $"kvctl lock {key} -- sleep 600", StringComparison.Ordinal));
-        var table = Eventually.Holds(() => _cluster.Operate("services", Prefix).Out, text => Regex.IsMatch(text, @"\nsh +\S+ +current"));
+        var table = Eventually.Holds(
+            () => _cluster.Operate("services", Prefix).Out, text => Regex.IsMatch(text, @"\nsh +\S+ +current"));
         (table.Contains("standby", StringComparison.Ordinal), Saved).ShouldBe((isStandby, isStandby ? null : "1"));
     }
 
@@ -103,11 +106,13 @@ internal sealed class FallbackTests
     public void A_standby_proves_no_values_until_it_has_the_lock()
     {
         var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
-        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x").Prints("held");
+        using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x")
+            .Prints("held");
         using var standby = BackgroundProcess.Kvctl(
             token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "3s", "--",
             "kvctl", "lock", key, "--", "sleep", "600");
-        Eventually.Holds(() => _cluster.Operate("services", Prefix), run => Regex.IsMatch(run.Out, "sleep .* standby: no holder"));
+        Eventually.Holds(
+            () => _cluster.Operate("services", Prefix), run => Regex.IsMatch(run.Out, "sleep .* standby: no holder"));
         Saved.ShouldBeNull();
         holder.Type("\n");
         _cluster.Done("services", Prefix, "--wait", "2m");

@@ -44,11 +44,13 @@ internal sealed class HealthCheckTests : ServiceFixture
 
     [TestCase("crul localhost", "exited with 127", "crul: not found")]
     [TestCase("[ -e $MARKER ] || { echo \"no $A\" >&2; exit 7; }", "exited with 7", "no $(false) 1")]
-    public void A_failing_check_keeps_no_program_down_and_reports_none_of_its_output(string check, string failure, string error)
+    public void A_failing_check_keeps_no_program_down_and_reports_none_of_its_output(
+        string check, string failure, string error)
     {
         using var service = Exec(check);
         Shows($"rejected  the check {failure}\n");
-        service.Error.Split('\n').Count(line => line.EndsWith(error, StringComparison.Ordinal)).ShouldBe(1, service.Error);
+        service.Error.Split('\n').Count(line => line.EndsWith(error, StringComparison.Ordinal))
+            .ShouldBe(1, service.Error);
         File.Exists($"{Marker}.fallback").ShouldBeFalse();
         service.Type("typed\n");
         service.Prints("running typed\n");
@@ -81,7 +83,8 @@ internal sealed class HealthCheckTests : ServiceFixture
     public void A_checked_registration_outlasts_a_missing_right_and_ends_with_a_revocation()
     {
         var (cluster, name) = (SharedCluster.Secured, $"checked-{TestContext.CurrentContext.Test.ID}");
-        using var service = BackgroundProcess.Kvctl(cluster.TokenFor(name), "register", Key, "up", "--check", "true", "--", "sleep", "600");
+        using var service = BackgroundProcess.Kvctl(
+            cluster.TokenFor(name), "register", Key, "up", "--check", "true", "--", "sleep", "600");
         service.Prints("cannot register the service");
         cluster.Done("token", "update", name, "--prefix", $"{name}/", "--prefix", Prefix);
         Eventually.Holds(() => cluster.Operate("get", Key).Out == "up\n");
@@ -95,11 +98,14 @@ internal sealed class HealthCheckTests : ServiceFixture
     {
         Run("put", $"{Prefix}A", "$(false) 1").ExitCode.ShouldBe(0);
         return new(
-            $"MARKER={Marker}", "NOTIFY_SOCKET=/nonexistent", "LISTEN_FDS=0", "kvctl", "--endpoints", Cluster.Endpoints, "exec",
-            "--env", Prefix, "--restart-on-change", "--fallback", $"{Marker}.fallback", "--trial", "100ms", "--check", check,
+            $"MARKER={Marker}", "NOTIFY_SOCKET=/nonexistent", "LISTEN_FDS=0", "kvctl", "--endpoints", Cluster.Endpoints,
+            "exec",
+            "--env", Prefix, "--restart-on-change", "--fallback", $"{Marker}.fallback", "--trial", "100ms", "--check",
+            check,
             "--", "sh", "-c", "read line; echo running $line; exec sleep 600");
     }
 
     private void Shows(string text) =>
-        Eventually.Holds(() => Run("services", Prefix).Out, table => table.Contains($"  {text}", StringComparison.Ordinal));
+        Eventually.Holds(
+            () => Run("services", Prefix).Out, table => table.Contains($"  {text}", StringComparison.Ordinal));
 }

@@ -15,7 +15,8 @@ internal sealed class LockCommandTests : ServiceFixture
     {
         using var holder = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE; read line").Prints("\n");
         ValueOf(Key).ShouldBe($"{Dns.GetHostName()} pid {holder.Id}");
-        using var waiter = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE").Prints($"held by {Dns.GetHostName()} pid {holder.Id}");
+        using var waiter = Start("lock", Key, "--", "sh", "-c", "echo $KVCTL_FENCE")
+            .Prints($"held by {Dns.GetHostName()} pid {holder.Id}");
         waiter.Out.ShouldBeEmpty();
         holder.Type("\n");
         ulong.Parse(waiter.End().Out, CultureInfo.InvariantCulture).ShouldBeGreaterThan(ulong.Parse(holder.End().Out, CultureInfo.InvariantCulture));

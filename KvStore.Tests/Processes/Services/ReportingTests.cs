@@ -94,7 +94,8 @@ internal sealed class ReportingTests : ServiceFixture
         if (!Environment.IsPrivilegedProcess) Assert.Ignore("a host name of its own needs root");
         Put("A", "1");
         using var service = new BackgroundProcess(
-            "unshare", "--uts", "sh", "-c", "hostname app.east.example.com && exec \"$@\"", "sh", "kvctl", "--endpoints",
+            "unshare", "--uts", "sh", "-c", "hostname app.east.example.com && exec \"$@\"", "sh", "kvctl",
+            "--endpoints",
             Cluster.Endpoints, "exec", "--env", Prefix, "--restart-on-change", "--trial", "1h", "--", "sleep", "600");
         Shows("trial: its trial ends within .*");
         Run("services", Prefix).Out.ShouldContain(" app.east.example.com ");
@@ -103,7 +104,8 @@ internal sealed class ReportingTests : ServiceFixture
     [Test]
     public void A_service_with_too_many_prefixes_warns_that_it_is_not_listed()
     {
-        var prefixes = Enumerable.Range(0, 3).SelectMany(i => (string[])["--env", $"{Prefix}{i}{new string('p', 1_400)}/"]);
+        var prefixes = Enumerable.Range(0, 3)
+            .SelectMany(i => (string[])["--env", $"{Prefix}{i}{new string('p', 1_400)}/"]);
         var run = Run(["exec", .. prefixes, "--restart-on-change", "--", "true"]);
         run.Error.ShouldContain("'kvctl services' will not list this service");
         run.ExitCode.ShouldBe(0);
@@ -177,7 +179,8 @@ internal sealed class ReportingTests : ServiceFixture
     public void A_program_without_a_host_reports_the_signal_that_ends_it()
     {
         Put("A", "1");
-        using var program = new BackgroundProcess("dotnet", GetType().Assembly.Location, Verb, Cluster.Endpoints, Prefix);
+        using var program = new BackgroundProcess(
+            "dotnet", GetType().Assembly.Location, Verb, Cluster.Endpoints, Prefix);
         Shows("current: ");
         program.Signal(BackgroundProcess.SigTerm);
         program.End().ExitCode.ShouldBe(143);

@@ -3,7 +3,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-/// <summary>Instances of one service under one host name, with the token of the guide. The value "bad" crashes them.</summary>
+/// <summary>
+/// Instances of one service under one host name, with the token of the guide. The value "bad" crashes them.
+/// </summary>
 internal abstract class RollingFixture
 {
     private readonly List<BackgroundProcess> _instances = [];
@@ -34,11 +36,13 @@ internal abstract class RollingFixture
 
     protected static void Put(string value) => Cluster.Done("put", $"{Env}A", value);
 
-    protected static string Table(Func<string, bool> holds) => Eventually.Holds(() => Cluster.Operate("services", Env).Out, holds);
+    protected static string Table(Func<string, bool> holds) =>
+        Eventually.Holds(() => Cluster.Operate("services", Env).Out, holds);
 
     protected static string Shows(string text) => Table(table => table.Contains(text, StringComparison.Ordinal));
 
-    protected void Confirm() => Cluster.Done("services", Env, "--min", $"{_instances.Count(one => one.IsRunning)}", "--wait", "2m");
+    protected void Confirm() =>
+        Cluster.Done("services", Env, "--min", $"{_instances.Count(one => one.IsRunning)}", "--wait", "2m");
 
     protected BackgroundProcess Instance(params string[] words)
     {
@@ -50,7 +54,8 @@ internal abstract class RollingFixture
         "exec", "--env", Env, "--restart-on-change", "--fallback", Cluster.PathOf($"{Name}-{number}"), "--trial", "1s",
         .. options, "--", "sh", "-c", "echo $A$B; [ $A != bad ] || exit 3; exec sleep 600"]);
 
-    protected BackgroundProcess Rolling(int number, params string[] options) => Exec(number, ["--rolling", TurnKey, .. options]);
+    protected BackgroundProcess Rolling(int number, params string[] options) =>
+        Exec(number, ["--rolling", TurnKey, .. options]);
 
     protected BackgroundProcess[] Fleet(int size)
     {

@@ -4,7 +4,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-/// <summary>What `--rolling` must let through. `RolloutUnitTests` has the restarts and the reboot of a holder.</summary>
+/// <summary>
+/// What `--rolling` must let through. `RolloutUnitTests` has the restarts and the reboot of a holder.
+/// </summary>
 [Parallelizable]
 internal sealed class RollingTests : RollingFixture
 {
@@ -15,7 +17,8 @@ internal sealed class RollingTests : RollingFixture
         var plain = Exec(3).Prints("1\n");
         Confirm();
         Put("bad");
-        Shows($"has failed. Correct or undo the change, or repair and restart that service. To go on without it, run: kvctl delete '{TurnKey}'");
+        Shows("has failed. Correct or undo the change, or repair and restart that service. "
+            + $"To go on without it, run: kvctl delete '{TurnKey}'");
         plain.Prints("bad\n");
         Rolling(4).Prints("bad\n").End().ExitCode.ShouldBe(3);
         Put("1");
@@ -88,8 +91,10 @@ internal sealed class RollingTests : RollingFixture
     public void Runs_of_watches_never_overlap_and_a_bad_value_reaches_only_one()
     {
         var busy = Cluster.PathOf(Name);
-        var script = $"v=$(jq -r .value.utf8); [ $v = 1 ] || {{ mkdir {busy} && sleep 0.3 && rmdir {busy}; }} || v=overlap; echo $v; [ $v != bad ]";
-        BackgroundProcess[] fleet = [.. Enumerable.Range(0, 3).Select(_ => Instance("watch", Env, "--rolling", TurnKey, "--", "sh", "-c", script))];
+        var script = $"v=$(jq -r .value.utf8); [ $v = 1 ] || {{ mkdir {busy} && sleep 0.3 && rmdir {busy}; }} "
+            + "|| v=overlap; echo $v; [ $v != bad ]";
+        BackgroundProcess[] fleet = [.. Enumerable.Range(0, 3).Select(
+            _ => Instance("watch", Env, "--rolling", TurnKey, "--", "sh", "-c", script))];
         Confirm();
         Put("2");
         Confirm();

@@ -39,21 +39,24 @@ internal sealed class FailureTests
     [TestCase(ServiceState.Stopped, ServiceMarks.None, false)]
     [TestCase(ServiceState.Trial, ServiceMarks.None, false)]
     [TestCase(ServiceState.Current, Passed, true)]
-    public void Only_a_successor_that_has_passed_ends_a_failure(ServiceState state, ServiceMarks marks, bool ends) => Judge(
+    public void Only_a_successor_that_has_passed_ends_a_failure(ServiceState state, ServiceMarks marks, bool ends) =>
+        Judge(
         s_goal with { IgnoresLost = true }, (Run(1, ServiceState.Exited, Failed), 60), (Run(2, state, marks), 30))
         .IsConfirmed.ShouldBe(ends);
 
     [Test]
     public void Of_a_crash_loop_only_the_first_and_the_last_failure_stay()
     {
-        var loop = Enumerable.Range(1, 8).Select(run => (Run(run, ServiceState.Exited, run == 1 ? Passed | Failed : Failed), 99));
+        var loop = Enumerable.Range(1, 8)
+            .Select(run => (Run(run, ServiceState.Exited, run == 1 ? Passed | Failed : Failed), 99));
         Judge(s_goal, [.. loop]).Services.Select(row => row.Report.Process.Id).Order().ShouldBe([1UL, 8UL, 9UL]);
     }
 
     [TestCase("", Failed, true)]
     [TestCase("", Passed | Failed, false)]
     [TestCase("shop.service", Failed, false)]
-    public void A_run_from_a_shell_that_has_never_worked_blocks_no_later_change(string unit, ServiceMarks marks, bool isStray)
+    public void A_run_from_a_shell_that_has_never_worked_blocks_no_later_change(
+        string unit, ServiceMarks marks, bool isStray)
     {
         var run = Outdated(Run(1, ServiceState.Exited, marks));
         Judge(s_goal, (run with { Process = run.Process with { Unit = unit } }, 20)).IsConfirmed.ShouldBe(isStray);
@@ -85,7 +88,8 @@ internal sealed class FailureTests
     [Test]
     public void A_holder_of_release_0_6_confirms_a_standby()
     {
-        var (holder, standby) = (Reports.Of(2, "a/"), Run(1, ServiceState.Current, ServiceMarks.IsStandby | ServiceMarks.IsNested));
+        var (holder, standby) =
+            (Reports.Of(2, "a/"), Run(1, ServiceState.Current, ServiceMarks.IsStandby | ServiceMarks.IsNested));
         holder = holder with { Process = holder.Process with { Program = "kvctl" } };
         standby = standby with { Process = standby.Process with { Program = "billing" } };
         Judge(s_goal with { MinServices = 3 }, (holder, 0), (standby, 0)).IsConfirmed.ShouldBeTrue();
@@ -97,12 +101,14 @@ internal sealed class FailureTests
     [TestCase("app", "app.west.example", false, false, false)]
     public void A_successor_has_the_same_host(string before, string after, bool wasLegacy, bool isLegacy, bool replaces)
     {
-        Judge(s_goal, (OnHost(1, before, wasLegacy), 30), (OnHost(2, after, isLegacy), 0)).IsConfirmed.ShouldBe(replaces);
+        Judge(s_goal, (OnHost(1, before, wasLegacy), 30), (OnHost(2, after, isLegacy), 0))
+            .IsConfirmed.ShouldBe(replaces);
 
         static ServiceReport OnHost(int run, string host, bool isLegacy)
         {
             var report = Run(run, ServiceState.Current, Passed);
-            return report with { Process = report.Process with { Host = host }, Sequence = isLegacy ? 1 : report.Sequence };
+            var process = report.Process with { Host = host };
+            return report with { Process = process, Sequence = isLegacy ? 1 : report.Sequence };
         }
     }
 
@@ -111,12 +117,14 @@ internal sealed class FailureTests
     {
         var old = Run(1, ServiceState.Current, Passed) with { Sequence = 1 };
         var next = Run(2, ServiceState.Current, Passed | ServiceMarks.IsNested);
-        Judge(s_goal, (old with { Process = old.Process with { Program = "kvctl" } }, 30), (next, 0)).IsConfirmed.ShouldBeTrue();
+        Judge(s_goal, (old with { Process = old.Process with { Program = "kvctl" } }, 30), (next, 0))
+            .IsConfirmed.ShouldBeTrue();
     }
 
     [TestCase(0, true)]
     [TestCase(40_000, false, Description = "another host of that name")]
-    public void Processes_without_a_boot_id_share_a_clock_if_their_host_has_booted_at_the_same_time(int offsetMs, bool replaces)
+    public void Processes_without_a_boot_id_share_a_clock_if_their_host_has_booted_at_the_same_time(
+        int offsetMs, bool replaces)
     {
         var crashed = Reports.Of(1, "a/") with { State = ServiceState.Exited };
         var process = crashed.Process with { Id = 2, Boot = 77, StartedMs = crashed.TimeMs + 100 + offsetMs };
@@ -127,11 +135,13 @@ internal sealed class FailureTests
     [TestCase("billing", "a", true)]
     [TestCase("billing", "b", false)]
     [TestCase("web", "a", false)]
-    public void A_standby_is_confirmed_only_beside_a_holder_of_its_lock_with_its_program(string program, string key, bool isConfirmed)
+    public void A_standby_is_confirmed_only_beside_a_holder_of_its_lock_with_its_program(
+        string program, string key, bool isConfirmed)
     {
         var standby = Run(1, ServiceState.Current, Passed | ServiceMarks.IsStandby);
         var holder = Reports.Of(2, "a/").Next(Passed);
-        Judge(s_goal, (Under(standby, "billing", new("a", IsWaiting: true)), 0), (Under(holder, program, new(key, false)), 0))
+        Judge(s_goal, (Under(standby, "billing", new("a", IsWaiting: true)), 0),
+            (Under(holder, program, new(key, false)), 0))
             .IsConfirmed.ShouldBe(isConfirmed);
 
         static ServiceReport Under(ServiceReport report, string program, LockUse use) =>
@@ -145,7 +155,8 @@ internal sealed class FailureTests
     {
         var (crashed, next) = (Run(1, ServiceState.Exited, Passed), Run(2, ServiceState.Current, Passed));
         next = next with { TimeMs = next.Process.StartedMs + (seconds * 1_000) };
-        Judge(s_goal, (isLatest ? crashed : Outdated(crashed), seconds + 5), (next, 0)).IsConfirmed.ShouldBe(isConfirmed);
+        Judge(s_goal, (isLatest ? crashed : Outdated(crashed), seconds + 5), (next, 0))
+            .IsConfirmed.ShouldBe(isConfirmed);
     }
 
     [Test]
@@ -167,7 +178,8 @@ internal sealed class FailureTests
     {
         var mail = Run(1, ServiceState.Rejected, Failed);
         var goal = s_goal with { Names = names.Split(' '), MinServices = least };
-        TextOf(Judge(goal, (mail with { Process = mail.Process with { Unit = "mail@1.service" } }, 0))).ShouldContain(text);
+        TextOf(Judge(goal, (mail with { Process = mail.Process with { Unit = "mail@1.service" } }, 0)))
+            .ShouldContain(text);
     }
 
     [Test]

@@ -155,7 +155,8 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
 
         var host = _plan.Naming switch { "units" => service.Number, "twins" => service.Number / 2, _ => _everyone.Count };
         var unit = _plan.Naming == "containers" ? "" : "shop.service";
-        var identity = new ServiceProcess((ulong)_everyone.Count, $"{host}", unit, "shop", (ulong)service.Boot, NowOf(service));
+        var identity = new ServiceProcess(
+            (ulong)_everyone.Count, $"{host}", unit, "shop", (ulong)service.Boot, NowOf(service));
         var report = Reports.Of(0) with { Process = identity, State = ServiceState.Trial };
         _everyone.Add(service.Process = new Process(service, _now) { Report = report, Seen = _now - 1 - service.Number });
     }
@@ -185,7 +186,8 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
             Sources = [.. process.Service.Sources.Select(source => (source, _records[process.Seen, source].Digest))],
         };
         process.Marks |= report.State == ServiceState.Current ? ServiceMarks.HasPassed : default;
-        report = report.Next(process.Marks | (report.State == ServiceState.Rejected ? ServiceMarks.HasFailed : default));
+        report = report.Next(
+            process.Marks | (report.State == ServiceState.Rejected ? ServiceMarks.HasFailed : default));
         var reached = Reachable();
         _random.Shuffle(reached);
         if (reached is not [var first, .. var others]) return;
@@ -230,7 +232,8 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
         count("confirmed among faults", HasFaults ? 1 : 0);
         var good = _wait.Runs.Where(run => run.Process.Service.Sources.All(source => HadValues(source, run.Seen)))
             .Select(run => run.Process).ToHashSet();
-        good.DistinctBy(process => process.Service).Count().ShouldBeGreaterThanOrEqualTo(_wait.Goal.MinServices ?? 1, $"{_now}");
+        good.DistinctBy(process => process.Service).Count()
+            .ShouldBeGreaterThanOrEqualTo(_wait.Goal.MinServices ?? 1, $"{_now}");
         foreach (var process in _everyone.Except(good))
         {
             var falseZero = $"false 0 at {_now}: {process.Report} is not good; {_plan}";

@@ -42,7 +42,8 @@ internal static class PlantedSources
         text.Append(
             "    /// <summary>What a bug needs to know where it cannot be seen.</summary>\n    [System.ThreadStatic]\n    public static long WallMs;\n");
         text.Append(
-            "    private static readonly System.Runtime.CompilerServices.ConditionalWeakTable<object, HashSet<string>> Notes = new();\n"
+            "    private static readonly System.Runtime.CompilerServices.ConditionalWeakTable<object, HashSet<string>> "
+            + "Notes = new();\n"
             + "    /// <summary>What a bug remembers for an object.</summary>\n"
             + "    public static HashSet<string> NotesOf(object owner) => Notes.GetOrCreateValue(owner);\n");
         foreach (var bug in bugs) text.Append($"    public static readonly bool {bug.Identifier} = On == \"{bug.Name}\";\n");

@@ -22,8 +22,10 @@ internal static class RollingBugs
 
     public static IReadOnlyList<PlantedBug> All =>
     [
-        Told("turn-expires", OneDown, Turn, "(isFree || IsOwn)", "isFree || IsOwn || (_seen is not null && now - _waitsSince > TimeSpan.FromSeconds(15))"),
-        Told("turn-ends-on-copy", OneDown, Choice, IsDone, "_state.Run is RunPhase.Passed && Latest is not null && IsCurrent"),
+        Told("turn-expires", OneDown, Turn, "(isFree || IsOwn)",
+            "isFree || IsOwn || (_seen is not null && now - _waitsSince > TimeSpan.FromSeconds(15))"),
+        Told("turn-ends-on-copy", OneDown, Choice, IsDone,
+            "_state.Run is RunPhase.Passed && Latest is not null && IsCurrent"),
         Told("turn-ends-before-trial", OneDown, Choice, IsDone, "!_state.IsStopping && RunsWith(Latest) && IsCurrent"),
         Told("turn-ends-while-stale", OneDown, Choice, IsDone, "_state.Run is RunPhase.Passed && RunsWith(Latest)"),
         Told("turn-ends-on-stop", OneDown, Choice, IsDone, $"_state.IsStopping || ({IsDone})"),
@@ -31,23 +33,28 @@ internal static class RollingBugs
         Told("turn-trusts-watch", OneDown, Turn, MayStop, "(IsGranted || IsOwn) && need == TurnNeed.Take"),
         Told("turn-written-once", OneDown, Turn, MayStop, $"(IsGranted || {Notes}.Count > 0) && need == TurnNeed.Take",
             new PlantedEdit(Turn, Consume, $"if (need == TurnNeed.Release) {Notes}.Clear(); {NoteGrant}")),
-        Told("turn-deleted-blindly", OneDown, Turn, "new WriteOperation(_writing.Value, key, value, Condition: unchanged)",
+        Told("turn-deleted-blindly", OneDown, Turn,
+            "new WriteOperation(_writing.Value, key, value, Condition: unchanged)",
             "new WriteOperation(_writing.Value, key, value, Condition: puts ? unchanged : default)"),
-        Told("late-turn-stays", Arrives, Turn, Deletes, $"{Deletes} && (_seen!.Holder!.Process.Id != self.Id || {Notes}.Count > 0)",
+        Told("late-turn-stays", Arrives, Turn, Deletes,
+            $"{Deletes} && (_seen!.Holder!.Process.Id != self.Id || {Notes}.Count > 0)",
             new PlantedEdit(Turn, Consume, $"if (_writing == WriteKind.Delete) {Notes}.Clear(); {NoteGrant}")),
         Told("turn-not-inherited", Arrives, Turn, Inherits, "machine is null"),
         Told("turn-inherited-once", Arrives, Turn, Inherits, $"{Inherits} && {Notes}.Contains($\"{{_seen.Revision}}\")",
             new PlantedEdit(Turn, Forget, $"if ({Notes}.Count == 0) {Notes}.Add($\"{{record?.Revision}}\"); {Forget}")),
         Told("turn-inherited-by-name", OneDown, Record, "SentMs < next.StartedMs", "SentMs >= 0"),
         Told("copy-left-without-turn", OneDown, Choice, "_state.Run == RunPhase.Failing",
-            "_state.Run is RunPhase.Failing || (!_state.IsStopping && _run is { Before: null, Values.IsWatched: false } && !RunsWith(Wanted))"),
-        Told("trial-without-check", OneDown, Choice, "_state.Run == RunPhase.Checking && !HasCheck", "_state.Run == RunPhase.Checking"),
+            "_state.Run is RunPhase.Failing || (!_state.IsStopping "
+                + "&& _run is { Before: null, Values.IsWatched: false } && !RunsWith(Wanted))"),
+        Told("trial-without-check", OneDown, Choice, "_state.Run == RunPhase.Checking && !HasCheck",
+            "_state.Run == RunPhase.Checking"),
         Told("one-crash-rejects", Arrives, Choice, "count < Attempts", "count < 1"),
         Told("undo-for-missing-turn", "no good change is undone", "KvStore.Protocol/Services/ChangeBlame.cs",
             "!failure.Report.Has(ServiceMarks.AwaitsTurn)", "failure is not null"),
     ];
 
-    private static PlantedBug Told(string name, string breaks, string file, string right, string wrong, params PlantedEdit[] more) =>
+    private static PlantedBug Told(
+        string name, string breaks, string file, string right, string wrong, params PlantedEdit[] more) =>
         new(name, breaks, [new PlantedEdit(file, right, wrong), .. more])
         {
             Story = nameof(FleetModelTests.A_change_stops_one_instance_at_a_time_and_a_bad_one_reaches_only_one),

@@ -13,16 +13,20 @@ internal static class ServiceBugs
     public static IReadOnlyList<PlantedBug> All =>
     [
         InFleet("failure-becomes-loss", NeverFalse, $"{Services}/Rollout.cs",
-            "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)", "IsRunning(received) && IsAboutLatest(received)"),
-        InFleet("any-successor-ends-failure", NeverFalse, $"{Services}/Successors.cs", "passed.Follow(old)", "any.Follow(old)"),
-        InFleet("clean-exit-is-no-failure", NeverFalse, Choice, "isChanged && !_state.HasPassed", "isChanged && exit.IsFailure"),
+            "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)",
+            "IsRunning(received) && IsAboutLatest(received)"),
+        InFleet("any-successor-ends-failure", NeverFalse, $"{Services}/Successors.cs", "passed.Follow(old)",
+            "any.Follow(old)"),
+        InFleet("clean-exit-is-no-failure", NeverFalse, Choice, "isChanged && !_state.HasPassed",
+            "isChanged && exit.IsFailure"),
         InFleet("down-between-attempts", "a failed program returns to its copy at once", Choice,
             "_state is { Latest: ValueVerdict.Paused, IsStopping: true } && RunsWith(Saved)",
             "_state is { Latest: ValueVerdict.Paused, IsStopping: true }"),
         InFleet("host-name-cut", NeverFalse, $"{Services}/ReceivedReport.cs", "NameOf(report.Sources, report.Process)",
             "NameOf(report.Sources, report.Process with { Host = report.Process.Host.Split('.')[0] })"),
         new("restart-forgets-reports", NeverFalse, new PlantedEdit(
-            "KvStore.Core/Node/ServiceReports/Requests/ReportCatchUp.cs", "coordinator.ServiceReports.Adopt(share);", ""))
+            "KvStore.Core/Node/ServiceReports/Requests/ReportCatchUp.cs", "coordinator.ServiceReports.Adopt(share);",
+            ""))
         {
             Story = nameof(ServiceReportTests.Nodes_that_restart_in_turn_keep_the_report_of_a_silent_service),
         },

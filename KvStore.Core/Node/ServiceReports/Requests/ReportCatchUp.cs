@@ -37,7 +37,8 @@ internal sealed class ReportCatchUp(Coordinator coordinator) : IReplySink
         {
             if (peer == node.Self || !coordinator.Heartbeats.IsAlive(peer) || !_asked.TryAdd(peer, true)) continue;
             var context = new RequestContext { Sink = this, Id = peer.Value, DeadlineNs = node.NowNs + TimeoutNs };
-            coordinator.Route(new RequestToNode(coordinator, context, FrameType.Services, [], peer, isReplaceable: true));
+            coordinator.Route(
+                new RequestToNode(coordinator, context, FrameType.Services, [], peer, isReplaceable: true));
         }
     }
 }

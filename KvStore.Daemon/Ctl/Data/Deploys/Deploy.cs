@@ -7,7 +7,9 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Data.Deploys;
 
-/// <summary>The part of `sync --wait` around its writes: it waits for the services, and undoes a change that has failed.</summary>
+/// <summary>
+/// The part of `sync --wait` around its writes: it waits for the services, and undoes a change that has failed.
+/// </summary>
 /// <param name="client">It must route, because the wait outlasts the failure of a node.</param>
 /// <param name="equalsSource">Compares the keys with the source again.</param>
 internal sealed class Deploy(
@@ -39,7 +41,9 @@ internal sealed class Deploy(
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
-            var written = outcome.Applied.Count > 0 ? "The change was written, and is not undone." : "Nothing was written.";
+            var written = outcome.Applied.Count > 0
+                ? "The change was written, and is not undone."
+                : "Nothing was written.";
             document = document with { Message = $"The wait has ended early, because {CauseOf(failure)}. {written}" };
         }
 
@@ -68,10 +72,12 @@ internal sealed class Deploy(
         var (result, message) = (await equalsSource(), verdict.IsConfirmed) switch
         {
             (true, true) => (DeployResult.Confirmed, "The keys equal the source, and the services run them."),
-            (true, false) => (DeployResult.Unconfirmed, $"The change is not confirmed, and is still in place.{WhyKept(verdict)}"),
+            (true, false) =>
+                (DeployResult.Unconfirmed, $"The change is not confirmed, and is still in place.{WhyKept(verdict)}"),
             _ when document.Plan.Counts.Skipped > 0 =>
                 (DeployResult.Differs, "The change is in place only in part, because keys were skipped."),
-            _ => (DeployResult.Differs, "The change is no longer in place as a whole: another writer has changed the keys."),
+            _ => (DeployResult.Differs,
+                "The change is no longer in place as a whole: another writer has changed the keys."),
         };
         return document with { Result = result, Message = message };
     }
@@ -100,7 +106,9 @@ internal sealed class Deploy(
                 Result = isWhole ? DeployResult.Unconfirmed : DeployResult.Unknown,
                 UndoneKeys = revert.Keys,
                 Message = $"The change has failed, and so has its undo: {ServiceStatus.Text(failure)}. "
-                    + (isWhole ? "The change is still in place." : "The change may still be in place, or a part of it."),
+                    + (isWhole
+                        ? "The change is still in place."
+                        : "The change may still be in place, or a part of it."),
             };
         }
 
@@ -123,7 +131,8 @@ internal sealed class Deploy(
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
-            return document with { Message = $"{Undone} The wait for the services has ended, because {CauseOf(failure)}." };
+            var message = $"{Undone} The wait for the services has ended, because {CauseOf(failure)}.";
+            return document with { Message = message };
         }
     }
 }

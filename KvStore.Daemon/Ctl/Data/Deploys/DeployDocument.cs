@@ -22,19 +22,22 @@ internal enum DeployResult
 
 /// <summary>The result of `sync --wait`.</summary>
 /// <param name="Services">The verdict on the change. Null if the wait has got none.</param>
-internal sealed record DeployDocument(PlanDocument Plan, DeployResult Result, string Message, ServicesDocument? Services)
+internal sealed record DeployDocument(
+    PlanDocument Plan, DeployResult Result, string Message, ServicesDocument? Services)
 {
     public const string Schema = "kvd.deploy/1";
 
     private static readonly Fields<DeployDocument> s_fields = new Fields<DeployDocument>()
         .Include(PlanDocument.Fields, deploy => deploy.Plan)
         .Add("result", Shape.Word<DeployResult>(), deploy => deploy.Result,
-            "confirmed: the services run the source. unconfirmed: the keys equal it, but the services are not confirmed. "
-            + "differs: the keys do not equal it. undone: the change has failed, and is reverted. unknown: a request has failed")
+            "confirmed: the services run the source. unconfirmed: the keys equal it, but the services are not "
+            + "confirmed. differs: the keys do not equal it. undone: the change has failed, and is reverted. "
+            + "unknown: a request has failed")
         .Add("message", Shape.Text, deploy => deploy.Message, "human-readable result")
         .Add("verdict", ServicesDocument.Embedded.OrNull(), deploy => deploy.Services,
             "the services at the end of the wait; null if that was interrupted or refused")
-        .Add("undone_keys", Shape.List(Shape.Bytes), deploy => deploy.UndoneKeys, "the keys that --undo-on-failure has reverted")
+        .Add("undone_keys", Shape.List(Shape.Bytes), deploy => deploy.UndoneKeys,
+            "the keys that --undo-on-failure has reverted")
         .Add("verdict_after_undo", ServicesDocument.Embedded.OrNull(), deploy => deploy.AfterUndo,
             "the services at the end of the wait that follows an undo");
 

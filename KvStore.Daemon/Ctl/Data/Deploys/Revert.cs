@@ -46,7 +46,9 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
         {
             Key = applied.Write.Key,
             Previous = _old.TryGetValue(applied.Write.Key, out var old) ? old : null,
-            Record = applied.Write.Kind == WriteKind.Delete ? null : new(applied.Write.Key, default, applied.Revision, null),
+            Record = applied.Write.Kind == WriteKind.Delete
+                ? null
+                : new(applied.Write.Key, default, applied.Revision, null),
         }),
     ];
 
@@ -54,16 +56,21 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
     public async Task<bool> IsOnlyChangeAsync(List<WatchEvent> change) =>
         await DigestAsync() == change.Aggregate(_before, (digest, write) => digest.After(write));
 
-    /// <summary>Writes the old records, each only if its key is as the deploy has left it. No signal interrupts that.</summary>
+    /// <summary>
+    /// Writes the old records, each only if its key is as the deploy has left it. No signal interrupts that.
+    /// </summary>
     /// <exception cref="KvException">A key has changed, or a batch has failed.</exception>
     public async Task RunAsync(List<WatchEvent> change)
     {
-        var origin = context.Settings.WriteOrigin.IsManual ? WriteOrigin.Manual("undo on failure") : WriteOrigin.Program;
+        var origin = context.Settings.WriteOrigin.IsManual
+            ? WriteOrigin.Manual("undo on failure")
+            : WriteOrigin.Program;
         var reverting = context.WritingAs(origin).Until(CancellationToken.None);
         var cost = await HistoryCost.AskAsync(client, prefix, reverting);
         var topology = client.KnownTopology!;
         var offer = new UndoOffer(reverting, topology, prefix, cost.Reply, change.ConvertAll(write => write.Key));
-        var writer = new ConditionalBatches(change.Select(Inverse), topology.PartitionCount, write => cost.Of(write.Key.Span, 0));
+        var writer = new ConditionalBatches(
+            change.Select(Inverse), topology.PartitionCount, write => cost.Of(write.Key.Span, 0));
         await using var stamped = await offer.Context.ReconnectAsync(client);
         try
         {
@@ -78,9 +85,12 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
     /// <summary>An old record that has expired meanwhile is written with its expiry, which deletes the key.</summary>
     private static WriteOperation Inverse(WatchEvent write)
     {
-        var unchanged = write.Record is { } record ? WriteCondition.IfRevision(record.Revision) : WriteCondition.IfAbsent;
+        var unchanged = write.Record is { } record
+            ? WriteCondition.IfRevision(record.Revision)
+            : WriteCondition.IfAbsent;
         return write.Previous is { } old
-            ? new WriteOperation(WriteKind.Put, write.Key, old.Value, Condition: unchanged) { ExpiresAtMs = old.ExpiresAtMs ?? 0 }
+            ? new WriteOperation(
+                WriteKind.Put, write.Key, old.Value, Condition: unchanged) { ExpiresAtMs = old.ExpiresAtMs ?? 0 }
             : new WriteOperation(WriteKind.Delete, write.Key, Condition: unchanged);
     }
 

@@ -7,14 +7,17 @@ using static KvStore.Daemon.Ctl.Framework.Children.ProcessSyscalls;
 namespace KvStore.Daemon.Ctl.Framework.Children;
 
 /// <summary>
-/// Runs a short command beside a <see cref="ChildProcess"/>, under a <see cref="Guard"/> of its own. It has no input and
+/// Runs a short command beside a <see cref="ChildProcess"/>, under a <see cref="Guard"/> of its own. It has no input
+/// and
 /// no output, and gets none of kvctl's signals. Its descendants are killed as soon as it ends.
 /// </summary>
 internal static class BriefProcess
 {
     private const int KeptErrorBytes = 300;
 
-    /// <returns>How it has ended, and the first line of its errors. A timeout and a cancellation count as expired.</returns>
+    /// <returns>
+    /// How it has ended, and the first line of its errors. A timeout and a cancellation count as expired.
+    /// </returns>
     /// <exception cref="IOException">It cannot be started.</exception>
     public static async Task<(ChildExit Exit, string Errors)> RunAsync(
         IReadOnlyList<string> words, List<byte[]> variables, TimeSpan timeout, CancellationToken cancellation)

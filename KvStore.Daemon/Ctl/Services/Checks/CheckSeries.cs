@@ -25,7 +25,8 @@ internal sealed class CheckSeries(TimeSpan first, TimeSpan retryPause, TimeSpan 
     public static CheckSeries OfTrial(TimeSpan now) => new(now, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5));
 
     /// <summary>The checks of `register`, which begin with the program.</summary>
-    public static CheckSeries OfRegistration(TimeSpan now) => new(now, TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(2));
+    public static CheckSeries OfRegistration(TimeSpan now) =>
+        new(now, TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(2));
 
     /// <returns>Whether to begin a check now.</returns>
     public bool TryBegin(TimeSpan now)

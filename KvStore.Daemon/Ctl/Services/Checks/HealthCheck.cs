@@ -25,12 +25,14 @@ internal sealed class HealthCheck(string script, CtlContext context)
     public static HealthCheck? Of(string? script, CtlContext context) => script?.Trim() switch
     {
         null => null,
-        "" or ['-', ..] => throw new UsageException("--check needs a shell command, such as 'curl -fsS localhost:8080'"),
+        "" or ['-', ..] =>
+            throw new UsageException("--check needs a shell command, such as 'curl -fsS localhost:8080'"),
         _ => new HealthCheck(script, context),
     };
 
     /// <returns>Null after a success. Otherwise how it has failed, without any of its output.</returns>
-    public async Task<string?> RunAsync(IReadOnlyList<(string Name, string Value)> variables, CancellationToken cancellation)
+    public async Task<string?> RunAsync(
+        IReadOnlyList<(string Name, string Value)> variables, CancellationToken cancellation)
     {
         string? failure;
         var errors = "";
@@ -38,7 +40,8 @@ internal sealed class HealthCheck(string script, CtlContext context)
         {
             var environment = ChildProcess.Variables(variables, context);
             ChildProcess.Set(environment, [.. s_withheld.Select(name => (name, (string?)null))]);
-            (var exit, errors) = await BriefProcess.RunAsync(["/bin/sh", "-c", script], environment, s_timeout, cancellation);
+            (var exit, errors) = await BriefProcess.RunAsync(
+                ["/bin/sh", "-c", script], environment, s_timeout, cancellation);
             failure = exit.IsSuccess ? null : exit.IsExpired ? "the check timed out" : $"the check {exit.Brief}";
         }
         catch (Exception cause) when (cause is IOException or UnauthorizedAccessException)

@@ -27,7 +27,8 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait("give up if the cluster is unavailable for this long");
     private readonly Option<bool> _restart = Parameters.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
-    private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration("--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
+    private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration(
+        "--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
     private readonly Option<string?> _fallback = Parameters.Text(
         "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
     private readonly Option<TimeSpan?> _trial = Parameters.Duration(
@@ -36,7 +37,8 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<string?> _rolling = RollingOption.Create("restart CMD");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
-        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial, _check, _rolling);
+        AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial,
+            _check, _rolling);
 
     public override string ChildUsage => ChildCommand.Usage;
 

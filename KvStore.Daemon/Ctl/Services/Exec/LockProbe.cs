@@ -7,7 +7,8 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>
 /// Finds out from /proc whether a command is a `kvctl lock`, and whether that still waits. It looks through shells and
-/// other kvctl processes. A server whose helper takes a lock in the background uses none. In doubt, a command uses none.
+/// other kvctl processes. A server whose helper takes a lock in the background uses none. In doubt, a command uses
+/// none.
 /// </summary>
 internal sealed class LockProbe
 {
@@ -27,7 +28,9 @@ internal sealed class LockProbe
                 var inner = children.Select(child => Of(child, depth - 1)).FirstOrDefault(use => use is not null);
                 return inner ?? (KeyOf(words) is { } key ? new LockUse(key, IsWaiting: children is []) : null);
             case "kv-guard" or "sh" or "dash" or "bash" or "ash" or "ksh" or "zsh":
-                return ChildrenOf(pid)?.FindAll(child => !ReadsPipe(child, pid)) is [var only] ? Of(only, depth - 1) : null;
+                return ChildrenOf(pid)?.FindAll(child => !ReadsPipe(child, pid)) is [var only]
+                    ? Of(only, depth - 1)
+                    : null;
             default:
                 return null;
         }

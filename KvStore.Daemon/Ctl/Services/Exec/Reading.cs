@@ -12,6 +12,8 @@ internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 Clu
 
     public bool IsWatched { get; init; }
 
-    /// <summary>Those of all records of each prefix, also of the ones that become no variables. Null if unknown.</summary>
+    /// <summary>
+    /// Those of all records of each prefix, also of the ones that become no variables. Null if unknown.
+    /// </summary>
     public RecordDigest[]? Digests { get; init; }
 }

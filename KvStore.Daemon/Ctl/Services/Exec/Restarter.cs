@@ -26,10 +26,14 @@ internal sealed class Restarter(
     /// <summary>No watch tells of the end of a restore, so a start that waits for it asks this often.</summary>
     private static readonly TimeSpan s_restorePause = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often a trial looks whether the command waits for a lock, and reports the time that is left.</summary>
+    /// <summary>
+    /// How often a trial looks whether the command waits for a lock, and reports the time that is left.
+    /// </summary>
     private static readonly TimeSpan s_trialPause = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A service manager may signal the command together with kvctl, whose handler can run this much later.</summary>
+    /// <summary>
+    /// A service manager may signal the command together with kvctl, whose handler can run this much later.
+    /// </summary>
     private static readonly TimeSpan s_signalDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
@@ -79,7 +83,9 @@ internal sealed class Restarter(
         }
     }
 
-    /// <summary>The command has ended by itself, after a signal, or for its checks. Reports a failure that ends kvctl.</summary>
+    /// <summary>
+    /// The command has ended by itself, after a signal, or for its checks. Reports a failure that ends kvctl.
+    /// </summary>
     private async Task<bool> ContinuesAfterAsync(ChildExit exit)
     {
         if (!exit.IsFailure && !_choice.MustStop && _choice.IsFailure(exit))
@@ -133,7 +139,9 @@ internal sealed class Restarter(
         return (await running, isChanged);
     }
 
-    /// <summary>Cancels <paramref name="stop"/> when the command should have other variables, or fails its checks.</summary>
+    /// <summary>
+    /// Cancels <paramref name="stop"/> when the command should have other variables, or fails its checks.
+    /// </summary>
     /// <returns>Whether it was stopped for other variables.</returns>
     private async Task<bool> AwaitChangeAsync(
         ValueSet current, Task<int> started, CancellationTokenSource stop, CancellationToken ended)

@@ -49,7 +49,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <inheritdoc cref="EmptyPrefixes.IsStarting"/>
     public bool IsStarting => _empty.IsStarting;
 
-    /// <summary>Whether the command has ended with the saved values, too, and must wait for its second attempt.</summary>
+    /// <summary>
+    /// Whether the command has ended with the saved values, too, and must wait for its second attempt.
+    /// </summary>
     public bool IsPausing => _state is { Latest: ValueVerdict.Paused, IsStopping: true } && RunsWith(Saved);
 
     /// <summary>Whether the time of its trial is not over yet, so that a wait for a lock matters.</summary>
@@ -58,7 +60,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>When <see cref="Advance"/> has work, or null.</summary>
     public TimeSpan? Due => ((TimeSpan?[])[TrialEnd, NextAttempt, Checks?.Due]).Min();
 
-    /// <summary>Whether the command must stop for its failed checks. That needs no turn, because it does not serve.</summary>
+    /// <summary>
+    /// Whether the command must stop for its failed checks. That needs no turn, because it does not serve.
+    /// </summary>
     public bool MustStop => _state.Run == RunPhase.Failing;
 
     /// <summary>Whether the command runs, and should have other variables.</summary>
@@ -218,7 +222,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// </summary>
     public ValueSet? TakeSave()
     {
-        if (!_state.HasPassed || _offer.IsStale || Latest is null || _run!.Values is not { IsStale: false } good) return null;
+        if (!_state.HasPassed || _offer.IsStale || Latest is null || _run!.Values is not { IsStale: false } good)
+            return null;
         if (!RunsWith(Latest) && RunsWith(Saved)) return null;
         var isRewrite = _run.HasSaved && good.HasRecordsOf(Saved!);
         (Saved, _run) = (good, _run with { HasSaved = true });
@@ -259,7 +264,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
             RunPhase.Passed or RunPhase.Standby when !latest.IsWatched => (ServiceState.Behind, "it has no watch yet"),
             RunPhase.Passed or RunPhase.Standby => (ServiceState.Current, $"{_run!.Lock}"),
             RunPhase.Unhealthy => (ServiceState.Rejected, WithChange(_run!.Checks!.Failure!)),
-            RunPhase.Checking or RunPhase.Failing => (ServiceState.Trial, _run!.Checks?.Failure ?? "its check is running"),
+            RunPhase.Checking or RunPhase.Failing =>
+                (ServiceState.Trial, _run!.Checks?.Failure ?? "its check is running"),
             RunPhase.StoppingAfterTrial => (ServiceState.Trial, "it is stopping"),
             RunPhase.AwaitingLock => (ServiceState.Trial, failure ?? "it waits for a lock"),
             RunPhase.Trial => (ServiceState.Trial, failure ?? $"its trial ends within {Rounded(_run!.TrialEnd - now)}"),
@@ -275,7 +281,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     private static string Rounded(TimeSpan time) => SpokenDuration.Of(TimeSpan.FromMilliseconds(
         Math.Max(1, Math.Ceiling(time.TotalMilliseconds / ServiceReport.IntervalMs)) * ServiceReport.IntervalMs));
 
-    /// <summary>Each attempt with rejected values stops the command, and a job may rewrite a key every second.</summary>
+    /// <summary>
+    /// Each attempt with rejected values stops the command, and a job may rewrite a key every second.
+    /// </summary>
     private TimeSpan PauseAfter(int failures) => failures < Attempts
         ? TimeSpan.FromMilliseconds(jitter.Next(ShortestPauseMs, LongestPauseMs))
         : TimeSpan.FromSeconds(

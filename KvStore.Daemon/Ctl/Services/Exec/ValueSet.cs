@@ -13,7 +13,9 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 internal sealed record ValueSet(
     ScanRecord[][] Records, IReadOnlyList<(string Name, string Value)> Variables, bool IsStale = false)
 {
-    /// <summary>Names a prefix that is empty in the cluster and has its old records here, and the remedy. Or null.</summary>
+    /// <summary>
+    /// Names a prefix that is empty in the cluster and has its old records here, and the remedy. Or null.
+    /// </summary>
     public string? KeptPrefix { get; init; }
 
     /// <summary>Whether they come from the watches, which will bring each later change.</summary>

@@ -17,7 +17,9 @@ internal enum RunPhase
     /// <summary>The time of its trial is over, and its health check decides.</summary>
     Checking,
 
-    /// <summary>Its check fails, but there are no other values to return to. It runs on, and is checked again.</summary>
+    /// <summary>
+    /// Its check fails, but there are no other values to return to. It runs on, and is checked again.
+    /// </summary>
     Unhealthy,
 
     /// <summary>Its check fails, so it must stop. That counts as a crash.</summary>
@@ -37,7 +39,9 @@ internal enum ValueVerdict
 {
     Wanted,
 
-    /// <summary>The command has failed once with them. The saved values replace them until the second attempt.</summary>
+    /// <summary>
+    /// The command has failed once with them. The saved values replace them until the second attempt.
+    /// </summary>
     Paused,
 
     /// <summary>The saved values replace them.</summary>

@@ -6,7 +6,9 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Turns;
 
-/// <summary>Does the I/O of a <see cref="Turn"/>: it watches the key, and sends the writes. No failure stops the program.</summary>
+/// <summary>
+/// Does the I/O of a <see cref="Turn"/>: it watches the key, and sends the writes. No failure stops the program.
+/// </summary>
 internal sealed class TurnKeeper : IAsyncDisposable
 {
     private static readonly TimeSpan s_outagePause = TimeSpan.FromSeconds(1);

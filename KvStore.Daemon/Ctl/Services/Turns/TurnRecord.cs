@@ -6,7 +6,9 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Turns;
 
-/// <summary>The value of the turn's key: the process that has the turn. docs/reference/rollouts.md has the format.</summary>
+/// <summary>
+/// The value of the turn's key: the process that has the turn. docs/reference/rollouts.md has the format.
+/// </summary>
 /// <param name="Machine">A hash of the host's machine id, or empty.</param>
 /// <param name="SentMs">When the process sent the record, by the clock of its boot.</param>
 internal sealed record TurnRecord(ServiceProcess Process, string Machine, long SentMs)

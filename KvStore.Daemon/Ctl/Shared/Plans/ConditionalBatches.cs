@@ -32,7 +32,8 @@ internal sealed class ConditionalBatches(IEnumerable<WriteOperation> writes, int
             try
             {
                 var results =
-                    await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
+                    await client.BatchAsync(
+                        batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
                 Applied.AddRange(batch.Zip(results, (write, result) => (write, result.Revision)));
             }
             catch (KvException conflict) when (conflict.Code == KvError.ConditionFailed)

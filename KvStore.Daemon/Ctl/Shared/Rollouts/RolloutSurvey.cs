@@ -20,7 +20,9 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
     private readonly List<Task> _watches = [];
 
-    /// <summary>Asks the nodes until the verdict is final, or the time is up. On a terminal, it shows the progress.</summary>
+    /// <summary>
+    /// Asks the nodes until the verdict is final, or the time is up. On a terminal, it shows the progress.
+    /// </summary>
     /// <exception cref="KvException">The cluster refuses the token or a watch.</exception>
     public async Task<ServicesDocument> AwaitAsync(TimeSpan time, CtlContext context)
     {

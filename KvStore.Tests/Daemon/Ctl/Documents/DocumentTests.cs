@@ -164,7 +164,8 @@ public sealed class DocumentTests
         ["key-plan"] = () => new PlanDocument(true, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), "- 1\n+ 2\n")]).Json(),
         ["services"] = () => Reports.Document.Json(),
         ["deploy"] = () => new DeployDocument(
-            new(false, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), null)]), DeployResult.Undone, "It is undone.", Reports.Document)
+            new(false, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), null)]), DeployResult.Undone, "It is undone.",
+            Reports.Document)
         { UndoneKeys = ["k"u8.ToArray()] }.Json(),
         ["activity"] = () => ActivityDocument.Json(
             new([new(new(AuthorKind.Token, "shop", "10.0.0.7"), [], false, 940, 12, 3)], [new(Author.Unknown, "a/k"u8.ToArray(), false, 900, 0, 0)], [3]),

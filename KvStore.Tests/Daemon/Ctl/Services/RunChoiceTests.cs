@@ -41,5 +41,6 @@ internal sealed class RunChoiceTests
         $"{choice.Standing().State} {choice.Standing().Marks}".ShouldBe(standing);
     }
 
-    private static ScanRecord RecordOf(string value) => new("k"u8.ToArray(), Encoding.UTF8.GetBytes(value), default, null);
+    private static ScanRecord RecordOf(string value) =>
+        new("k"u8.ToArray(), Encoding.UTF8.GetBytes(value), default, null);
 }

@@ -10,7 +10,9 @@ internal sealed class TurnTests
 {
     private static readonly ServiceProcess s_self = new(1, "host1", "shop.service", "shop", Boot: 7, StartedMs: 5_000);
 
-    /// <summary>A record is what the watch shows next, a need lasts a second, and "ok" and "lost" end a write.</summary>
+    /// <summary>
+    /// A record is what the watch shows next, a need lasts a second, and "ok" and "lost" end a write.
+    /// </summary>
     [TestCase("free Take ok Take Keep own Release", "Put, stop, Delete")]
     [TestCase("free Take lost own Take Take", "Put, Put")]
     [TestCase("free Take ok Take own Take ok Take", "Put, stop, Put, stop")]
@@ -33,7 +35,8 @@ internal sealed class TurnTests
     [TestCase("own Keep", "Trial HasTurn: ")]
     [TestCase("other Keep", "Trial None: ")]
     [TestCase("denied Release", "Trial None: ")]
-    [TestCase("other Take", "Behind AwaitsTurn: waiting for its turn, which host2 has; if that host is lost, run: kvctl delete k")]
+    [TestCase("other Take",
+        "Behind AwaitsTurn: waiting for its turn, which host2 has; if that host is lost, run: kvctl delete k")]
     [TestCase("other Take 909 Take", "Rejected AwaitsTurn: waiting for its turn, which host2 has")]
     [TestCase("other Take 907 Take", "Behind")]
     [TestCase("other Take 900 other 9 Take", "Behind", Description = "the holder has put the key again")]
@@ -41,7 +44,8 @@ internal sealed class TurnTests
     [TestCase("other Take stale 9999 Later", "Behind AwaitsTurn: waiting for its turn, which needs a majority")]
     [TestCase("denied Take", "Rejected AwaitsTurn: no right")]
     [TestCase("data Take", "Behind AwaitsTurn: waiting for its turn, but 'k' has other data")]
-    public void A_report_says_who_has_the_turn(string inputs, string expected) => Play(inputs).Report.ShouldStartWith(expected);
+    public void A_report_says_who_has_the_turn(string inputs, string expected) =>
+        Play(inputs).Report.ShouldStartWith(expected);
 
     private static (string Work, string Report) Play(string inputs)
     {
@@ -54,7 +58,8 @@ internal sealed class TurnTests
             else if (input is "ok" or "lost") turn.OnWritten(input == "ok", now);
             else if (input == "stale") turn.OnStale();
             else if (input == "denied") turn.OnDenied("no right");
-            else turn.OnSeen(ValueOf(input) is { } value ? new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null) : null);
+            else turn.OnSeen(
+                ValueOf(input) is { } value ? new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null) : null);
         }
 
         var report = turn.Amend(new(ServiceState.Trial, Digests: null), now);

@@ -3,7 +3,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
-/// <summary>Changes, faults and waits among a few units. Then the faults end, and a good change must be confirmed.</summary>
+/// <summary>
+/// Changes, faults and waits among a few units. Then the faults end, and a good change must be confirmed.
+/// </summary>
 internal sealed class FleetRun(FleetWorld world)
 {
     private static readonly TimeSpan s_faultsEnd = TimeSpan.FromSeconds(240);
@@ -42,14 +44,16 @@ internal sealed class FleetRun(FleetWorld world)
             foreach (var unit in _units) Disturb(unit);
             Step();
             var verdict = wait.Ask();
-            if (verdict.IsFinal) world.Count(verdict.IsConfirmed ? "confirmed among faults" : "failures that end a wait");
+            if (verdict.IsFinal)
+                world.Count(verdict.IsConfirmed ? "confirmed among faults" : "failures that end a wait");
             if (verdict.IsFinal || world.Every(seconds: 30)) wait = AnyWait();
         }
     }
 
     private ModelWait AnyWait()
     {
-        var names = _units.Select(unit => unit.Name).Distinct().Where(name => name is not "" && world.Pick(false, true));
+        var names = _units.Select(unit => unit.Name).Distinct()
+            .Where(name => name is not "" && world.Pick(false, true));
         var goal = new RolloutGoal(FleetWorld.Source.Prefix, world.Pick<int?>(null, null, 2), world.Pick(false, true))
         {
             Names = world.Pick(false, true) ? [.. names] : [],
@@ -89,7 +93,8 @@ internal sealed class FleetRun(FleetWorld world)
 
         world.Put("last");
         var unlucky = _units.Find(unit => unit is { HasFallback: true, IsWatch: false });
-        var wait = new ModelWait(world, _units, new(FleetWorld.Source.Prefix, _units.Count, IgnoresLost: hasContainers));
+        var wait = new ModelWait(
+            world, _units, new(FleetWorld.Source.Prefix, _units.Count, IgnoresLost: hasContainers));
         for (; wait.Ask() is { IsConfirmed: false } verdict; Step())
         {
             verdict.IsFinal.ShouldBeFalse("a good change has failed");

@@ -58,7 +58,8 @@ internal sealed class ModelExec : ModelKvctl
         _failures.Count = Math.Min(_failures.Count, record.Revision == _revision ? 2 : 1);
         _revision = record.Revision;
         var reading = new Reading([[record]], isStale, ClusterId: 1);
-        _choice.OnValues(new ValueSet(_choice.OnReading(reading), [("V", record.ValueText), ("L", $"{Local.Version}")], isStale)
+        _choice.OnValues(
+            new ValueSet(_choice.OnReading(reading), [("V", record.ValueText), ("L", $"{Local.Version}")], isStale)
         {
             KeptPrefix = Local.IsEmptied ? "no key is left" : null,
             IsWatched = true,
@@ -82,7 +83,8 @@ internal sealed class ModelExec : ModelKvctl
         if (_choice.Wanted is not { } wanted) return;
         if (Program is null && !_choice.IsPausing) Start();
         var mayRestart = Turn?.Step(_choice.TurnNeed) ?? _choice.WantsRestart;
-        if (mayRestart || (_choice.MustStop && _checks.Failures < 3)) World.OnStopForChange?.Invoke(Unit, ValueOf(wanted));
+        if (mayRestart || (_choice.MustStop && _checks.Failures < 3))
+            World.OnStopForChange?.Invoke(Unit, ValueOf(wanted));
         if (mayRestart || _choice.MustStop) Stop();
         Report(_choice.Standing(World.Now));
     }
@@ -92,7 +94,8 @@ internal sealed class ModelExec : ModelKvctl
     private bool HasPassed(ModelProgram program) =>
         World.Now - program.Began >= Unit.Trial && (!Unit.IsRolling || _checks.HasSucceeded);
 
-    private bool RunsLatest() => _running!.Variables.SequenceEqual([("V", Seen?.ValueText ?? ""), ("L", $"{Local.Version}")]);
+    private bool RunsLatest() =>
+        _running!.Variables.SequenceEqual([("V", Seen?.ValueText ?? ""), ("L", $"{Local.Version}")]);
 
     /// <summary>A check of a healthy program may fail twice.</summary>
     private void Check()
@@ -102,8 +105,10 @@ internal sealed class ModelExec : ModelKvctl
             (_check, _checks) = (null, (_checks.Failures + (succeeds ? 0 : 1), succeeds));
             _choice.OnCheck(succeeds ? null : "the check exited with 22", World.Now);
             _choice.Advance(World.Now);
-            if (_checks.Failures == 3) World.Count(_choice.MustStop ? "stops for a check" : "unhealthy programs that run on");
-            if (_choice.MustStop) (Unit.Saved?.HasVariablesOf(_running)).ShouldBe(false, "a check has stopped the only values");
+            if (_checks.Failures == 3)
+                World.Count(_choice.MustStop ? "stops for a check" : "unhealthy programs that run on");
+            if (_choice.MustStop)
+                (Unit.Saved?.HasVariablesOf(_running)).ShouldBe(false, "a check has stopped the only values");
         }
 
         if (_choice.TakeCheck(World.Now) is null) return;

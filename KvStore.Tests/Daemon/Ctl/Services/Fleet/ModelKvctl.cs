@@ -47,12 +47,15 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     public void Step()
     {
         // A watch may lag.
-        var shown = unit.IsCut ? _shown with { IsStale = world.Now >= unit.CutNoticedAt } : (false, unit.Local, unit.IsEmptied);
+        var shown = unit.IsCut
+            ? _shown with { IsStale = world.Now >= unit.CutNoticedAt }
+            : (false, unit.Local, unit.IsEmptied);
         var hasNews = shown != _shown || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
         if (hasNews && (_seen is null || !world.Every(seconds: 1)))
         {
             if (!unit.IsCut) _seen = world.Latest;
-            var isSame = FailedWith is { } failed && failed.ValueText == _seen?.ValueText && shown.Item2 == _shown.Local;
+            var isSame = FailedWith is { } failed && failed.ValueText == _seen?.ValueText
+                && shown.Item2 == _shown.Local;
             FailedWith = isSame ? _seen : null;
             _shown = shown;
             OnWatch(_shown.IsStale);
@@ -82,7 +85,8 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     {
         var isDue = world.Now - _sentAt >= TimeSpan.FromMilliseconds(ServiceReport.IntervalMs);
         standing = Turn?.Amend(standing) ?? standing;
-        if (standing.Digests is [var digest]) standing = standing with { Digests = [digest, new((uint)Local.Version + 1)] };
+        if (standing.Digests is [var digest])
+            standing = standing with { Digests = [digest, new((uint)Local.Version + 1)] };
         State = standing.State;
         if (_composer.Set(standing) || isDue) Send(isDeliberateEnd: false);
     }

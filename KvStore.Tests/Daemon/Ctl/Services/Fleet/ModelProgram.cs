@@ -17,7 +17,9 @@ internal enum Symptom
 }
 
 /// <summary>How the program of a unit behaves.</summary>
-/// <param name="IsWrapped">Whether a script pipes it into `tee`, which hides its status, and ends a moment later.</param>
+/// <param name="IsWrapped">
+/// Whether a script pipes it into `tee`, which hides its status, and ends a moment later.
+/// </param>
 internal sealed record ProgramTraits(Symptom Symptom, bool IsWrapped, bool IgnoresSigterm);
 
 /// <summary>One run of a program.</summary>

@@ -3,7 +3,9 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
-/// <summary>Drives a real <see cref="Turn"/> as <see cref="TurnKeeper"/> does, with late writes and lost replies.</summary>
+/// <summary>
+/// Drives a real <see cref="Turn"/> as <see cref="TurnKeeper"/> does, with late writes and lost replies.
+/// </summary>
 internal sealed class ModelTurn(FleetWorld world, ModelUnit unit, ServiceProcess process)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);

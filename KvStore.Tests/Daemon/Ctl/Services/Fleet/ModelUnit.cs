@@ -122,7 +122,8 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
         _starts.Enqueue(world.Now);
         var hostName = name is "" && !KeepsHostName ? $"{host}-{Processes.Count}" : host;
         var program = name is "" ? host : "app";
-        var process = new ServiceProcess((ulong)world.Random.NextInt64(), hostName, name, program, (ulong)_bootMs, UptimeMs);
+        var process = new ServiceProcess(
+            (ulong)world.Random.NextInt64(), hostName, name, program, (ulong)_bootMs, UptimeMs);
         Processes.Add(IsWatch ? new ModelWatch(world, this, process) : new ModelExec(world, this, process));
     }
 

@@ -3,7 +3,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
-/// <summary>One run of `kvctl services --wait`. It holds a status 0 against what the programs have really done.</summary>
+/// <summary>
+/// One run of `kvctl services --wait`. It holds a status 0 against what the programs have really done.
+/// </summary>
 internal sealed class ModelWait(FleetWorld world, IReadOnlyList<ModelUnit> units, RolloutGoal goal)
 {
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(ServiceReport.SilentAfterMs);
@@ -11,7 +13,9 @@ internal sealed class ModelWait(FleetWorld world, IReadOnlyList<ModelUnit> units
     private readonly Rollout _rollout = new(goal, world.NowMs);
     private readonly int _firstVersion = world.Versions.Count - 1;
 
-    /// <summary>The units that have run past a trial during the wait, with a value that the cluster had during it.</summary>
+    /// <summary>
+    /// The units that have run past a trial during the wait, with a value that the cluster had during it.
+    /// </summary>
     private readonly HashSet<ModelUnit> _good = [];
 
     private int? _followed;

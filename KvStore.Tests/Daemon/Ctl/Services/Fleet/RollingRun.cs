@@ -53,7 +53,8 @@ internal sealed class RollingRun(FleetWorld world)
         }
     }
 
-    private ModelUnit NewUnit(int number) => new(world, _hasNamesakes ? "" : "shop.service", _hasNamesakes ? "laptop" : $"host{number}")
+    private ModelUnit NewUnit(int number) =>
+        new(world, _hasNamesakes ? "" : "shop.service", _hasNamesakes ? "laptop" : $"host{number}")
     {
         IsRolling = true,
         KeepsHostName = true,
@@ -65,7 +66,8 @@ internal sealed class RollingRun(FleetWorld world)
 
     private void Step()
     {
-        if (world.Now >= s_end) throw new ShouldAssertException($"ARRIVES: the turn is with {world.Key.Holder}; {_awaited}");
+        if (world.Now >= s_end)
+            throw new ShouldAssertException($"ARRIVES: the turn is with {world.Key.Holder}; {_awaited}");
         world.Advance();
         foreach (var unit in _units)
         {
@@ -104,7 +106,8 @@ internal sealed class RollingRun(FleetWorld world)
     private void Disturb()
     {
         var unit = world.Pick([.. _units]);
-        if (world.Every(seconds: 30)) Deploy(world.Pick("good", "good", "good", "bad", "bad", _hasNamesakes ? "bad" : Fatal));
+        if (world.Every(seconds: 30))
+            Deploy(world.Pick("good", "good", "good", "bad", "bad", _hasNamesakes ? "bad" : Fatal));
         if (world.Every(seconds: 150)) Put(world.Latest.ValueText);
         if (world.Every(seconds: 50)) Cut(unit, world.Seconds(2, 15, 40));
         if (world.Every(seconds: 200)) _units.ForEach(each => Cut(each, TimeSpan.FromSeconds(20)));
@@ -112,7 +115,8 @@ internal sealed class RollingRun(FleetWorld world)
         if (world.Every(seconds: 200) && !unit.IsWatch) unit.IsEmptied = true;
         if (world.Every(seconds: 200)) unit.IsDenied = !unit.IsDenied;
         if (world.Every(seconds: 200)) world.Key.Restore();
-        if (world.Every(seconds: 10) && unit.Running is ModelExec { HasAttemptToSpare: true } exec) exec.Program!.Crash();
+        if (world.Every(seconds: 10) && unit.Running is ModelExec { HasAttemptToSpare: true } exec)
+            exec.Program!.Crash();
         if (world.Every(seconds: 30) && !_hasNamesakes) Restart(unit);
         if (world.Key.Holder is { } holder) Overrule(holder);
     }
@@ -148,7 +152,8 @@ internal sealed class RollingRun(FleetWorld world)
             _hurt.Remove(holder);
             world.Key.Forget(holder);
         }
-        else if (holder.Running is { State: ServiceState.Rejected, Proven: not null } && !holder.IsCut && world.Key.IsQuiet
+        else if (holder.Running is { State: ServiceState.Rejected, Proven: not null } && !holder.IsCut
+            && world.Key.IsQuiet
             && world.Every(seconds: 20))
         {
             world.Count("overruled halts");
@@ -199,6 +204,7 @@ internal sealed class RollingRun(FleetWorld world)
     {
         var wait = new ModelWait(world, _units, new(FleetWorld.Source.Prefix, _units.Count, IgnoresLost: true));
         for (; wait.Ask() is { IsConfirmed: false } verdict; Step())
-            _awaited = string.Join(", ", verdict.Services.Select(row => $"{row.Report.Process.Host} {row.State} {row.Problem}"));
+            _awaited = string.Join(
+                ", ", verdict.Services.Select(row => $"{row.Report.Process.Host} {row.State} {row.Problem}"));
     }
 }
