@@ -36,11 +36,12 @@ internal static class RolloutScenario
 
             return
             [
-                new("CPU time of the nodes for a turn", rounds.Select(round => round.CpuMs).Order().ElementAt(
-                    Rounds / 2), "ms"),
-                new("time of a turn beyond its trial", rounds.Select(round => round.Ms).Order().ElementAt(Rounds / 2),
-                    "ms"),
+                new("CPU time of the nodes for a turn", Median(round => round.CpuMs), "ms"),
+                new("time of a turn beyond its trial", Median(round => round.Ms), "ms"),
             ];
+
+            double Median(Func<(double CpuMs, double Ms), double> figure) =>
+                rounds.Select(figure).Order().ElementAt(Rounds / 2);
         }
         finally
         {

@@ -68,7 +68,7 @@ internal sealed class ServiceReportScenario(KvdCluster cluster, int services, Ca
         {
             await foreach (WatchUpdate update in client.WatchAsync(prefix, null, job.Stop))
             {
-                reporter?.Report(ServiceState.Current, [RecordDigest.Of(update.Records.Values)]);
+                reporter?.Report(new(ServiceState.Current, [RecordDigest.Of(update.Records.Values)]));
                 job.OnReady();
             }
         }

@@ -38,6 +38,21 @@ internal sealed class DeployTests : RollingFixture
     }
 
     [Test]
+    public void A_deploy_of_a_wider_prefix_leaves_the_turn_alone_and_is_undone()
+    {
+        Fleet(2);
+        var folder = Cluster.PathOf($"{Name}.tree");
+        Directory.CreateDirectory($"{folder}/env");
+        File.WriteAllText($"{folder}/env/A", "bad");
+        string[] sync = ["sync", folder, SharedCluster.Prefix, "--prune", "--yes"];
+        Cluster.Operate([.. sync, "--wait", "2m", Undo]).Out.ShouldEndWith("2 services run the previous values.\n");
+        Cluster.Done(sync);
+        Shows("rejected");
+        Cluster.OutputOf(sync).ShouldNotContain(TurnKey);
+        Cluster.Done("get", TurnKey, "--quorum");
+    }
+
+    [Test]
     public void Another_writers_change_is_never_undone()
     {
         var instance = Fleet(1)[0];
@@ -59,6 +74,25 @@ internal sealed class DeployTests : RollingFixture
         var run = deploy.End();
         run.Out.ShouldEndWith($"{lastLine}\n");
         (run.ExitCode, Records).ShouldBe((10, "A=2"));
+    }
+
+    [Test]
+    public void An_undo_waits_for_the_end_of_an_outage()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
+        cluster.Done("put", "e/A", "1");
+        using var service = BackgroundProcess.Kvctl(cluster.Endpoints, "exec", "--env", "e/", "--restart-on-change",
+            "--trial", "1s", "--", "sh", "-c", "[ $A != bad ] && exec sleep 600");
+        cluster.Done("services", "e/", "--wait", "1m");
+        File.WriteAllText(cluster.PathOf("bad.env"), "A=bad\n");
+        using var deploy = BackgroundProcess.Kvctl(
+            cluster.Endpoints, "sync", cluster.PathOf("bad.env"), "e/", "--wait", "2m", Undo);
+        service.End();
+        foreach (var node in cluster.Nodes.Skip(1)) node.Stop();
+        deploy.Prints("waiting for the cluster");
+        KvdProcess.Start(cluster.Nodes.Skip(1));
+        deploy.Prints("Records reverted: 1");
+        cluster.OutputOf("get", "e/A", "--quorum").ShouldBe("1");
     }
 
     private static string? ExpiryOf(string name) =>

@@ -13,6 +13,7 @@ internal sealed class HealthCheckTests : ServiceFixture
     private string Marker => Cluster.PathOf($"check-{TestContext.CurrentContext.Test.ID}");
 
     [TestCase("[ \"$A\" = '$(false) 1' ] && [ -z \"$NOTIFY_SOCKET$LISTEN_FDS\" ]")]
+    [TestCase("[ $no_proxy = .example.com,localhost,127.0.0.1,::1 ] && [ $NO_PROXY = $no_proxy ]")]
     [TestCase("head -c 20000000 /dev/zero; head -c 20000000 /dev/zero >&2")]
     [TestCase("[ -z \"$(cat)\" ]")]
     [TestCase("echo >> $MARKER; [ $(wc -l < $MARKER) = 3 ]")]
@@ -98,10 +99,9 @@ internal sealed class HealthCheckTests : ServiceFixture
     {
         Run("put", $"{Prefix}A", "$(false) 1").ExitCode.ShouldBe(0);
         return new(
-            $"MARKER={Marker}", "NOTIFY_SOCKET=/nonexistent", "LISTEN_FDS=0", "kvctl", "--endpoints", Cluster.Endpoints,
-            "exec",
-            "--env", Prefix, "--restart-on-change", "--fallback", $"{Marker}.fallback", "--trial", "100ms", "--check",
-            check,
+            $"MARKER={Marker}", "NOTIFY_SOCKET=/nonexistent", "LISTEN_FDS=0", "http_proxy=127.0.0.1:1",
+            "no_proxy=.example.com", "kvctl", "--endpoints", Cluster.Endpoints, "exec", "--env", Prefix,
+            "--restart-on-change", "--fallback", $"{Marker}.fallback", "--trial", "100ms", "--check", check,
             "--", "sh", "-c", "read line; echo running $line; exec sleep 600");
     }
 

@@ -28,6 +28,22 @@ internal sealed class RollingTests : RollingFixture
     }
 
     [Test]
+    public void A_new_process_inherits_no_turn_from_one_that_still_runs()
+    {
+        var holder = Fleet(1)[0];
+        Put("bad");
+        Shows("rejected");
+        holder.Signal(BackgroundProcess.SigStop);
+        Put("2");
+        Rolling(1).Prints("2\n");
+        Shows("current");
+        Put("3");
+        Shows("waiting for its turn");
+        holder.Signal(BackgroundProcess.SigCont);
+        Confirm();
+    }
+
+    [Test]
     public void All_instances_start_with_their_copies_in_an_outage()
     {
         foreach (var instance in Fleet(2)) instance.Kill();

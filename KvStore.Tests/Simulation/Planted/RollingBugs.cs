@@ -8,13 +8,13 @@ internal static class RollingBugs
     private const string OneDown = "a change stops one instance at a time, and a bad one only one";
     private const string Arrives = "good values reach all instances";
     private const string Turn = "KvStore.Daemon/Ctl/Services/Turns/Turn.cs";
-    private const string Record = "KvStore.Daemon/Ctl/Services/Turns/TurnRecord.cs";
+    private const string Record = "KvStore.Daemon/Ctl/Shared/Rollouts/TurnRecord.cs";
     private const string Choice = "KvStore.Daemon/Ctl/Services/Exec/ValueChoice.cs";
 
     private const string IsDone = "_state.Run is RunPhase.Passed or RunPhase.Standby && RunsWith(Latest) && IsCurrent";
     private const string MayStop = "IsGranted && need == TurnNeed.Take";
     private const string Deletes = "_need == TurnNeed.Release && IsOwn";
-    private const string Inherits = "holder.IsOfPredecessorOf(self, machine)";
+    private const string Inherits = "holder.Precedes(self)";
     private const string Consume = "IsGranted = false;";
     private const string Forget = "(_writeAt, _waitsSince) = (null, null);";
     private const string Notes = "Planted.NotesOf(this)";
@@ -37,12 +37,12 @@ internal static class RollingBugs
             "new WriteOperation(_writing.Value, key, value, Condition: unchanged)",
             "new WriteOperation(_writing.Value, key, value, Condition: puts ? unchanged : default)"),
         Told("late-turn-stays", Arrives, Turn, Deletes,
-            $"{Deletes} && (_seen!.Holder!.Process.Id != self.Id || {Notes}.Count > 0)",
+            $"{Deletes} && (_seen!.Holder!.Process.Id != self.Process.Id || {Notes}.Count > 0)",
             new PlantedEdit(Turn, Consume, $"if (_writing == WriteKind.Delete) {Notes}.Clear(); {NoteGrant}")),
-        Told("turn-not-inherited", Arrives, Turn, Inherits, "machine is null"),
+        Told("turn-not-inherited", Arrives, Turn, Inherits, "self is null"),
         Told("turn-inherited-once", Arrives, Turn, Inherits, $"{Inherits} && {Notes}.Contains($\"{{_seen.Revision}}\")",
             new PlantedEdit(Turn, Forget, $"if ({Notes}.Count == 0) {Notes}.Add($\"{{record?.Revision}}\"); {Forget}")),
-        Told("turn-inherited-by-name", OneDown, Record, "SentMs < next.StartedMs", "SentMs >= 0"),
+        Told("turn-inherited-by-name", OneDown, Record, "SentMs < next.Process.StartedMs", "SentMs >= 0"),
         Told("copy-left-without-turn", OneDown, Choice, "_state.Run == RunPhase.Failing",
             "_state.Run is RunPhase.Failing || (!_state.IsStopping "
                 + "&& _run is { Before: null, Values.IsWatched: false } && !RunsWith(Wanted))"),

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Reporting;
@@ -16,6 +17,7 @@ internal sealed class Deploy(
     KvClient client, RolloutGoal goal, TimeSpan wait, Func<Task<bool>> equalsSource, CtlContext context)
 {
     private readonly CtlContext _output = context.ToTheEnd();
+    private readonly Stopwatch _clock = new();
 
     /// <summary>Set by <see cref="PrepareUndoAsync"/>.</summary>
     private (Revert Revert, RolloutVerdict Before)? _undo;
@@ -33,6 +35,7 @@ internal sealed class Deploy(
     public async Task<int> FinishAsync(PlanOutcome outcome)
     {
         _output.Flush();
+        _clock.Start();
         var document = new DeployDocument(outcome.Result, DeployResult.Unknown, "", Services: null);
         try
         {
@@ -57,6 +60,12 @@ internal sealed class Deploy(
             ? "kvctl was interrupted"
             : ServiceStatus.Text(error);
 
+    private async Task<bool> DespiteOutagesAsync(Func<Task<bool>> read)
+    {
+        using var status = new ServiceStatus(context);
+        return await status.RetryOutagesAsync(read, _clock.Elapsed < wait ? wait - _clock.Elapsed : TimeSpan.Zero);
+    }
+
     private async Task<ServicesDocument> AwaitServicesAsync(bool showsSuccess = true)
     {
         await using var survey = new RolloutSurvey(client, goal, waits: true, context.Interrupted);
@@ -69,7 +78,7 @@ internal sealed class Deploy(
     private async Task<DeployDocument> ConcludeAsync(DeployDocument document)
     {
         var verdict = document.Services!.Verdict;
-        var (result, message) = (await equalsSource(), verdict.IsConfirmed) switch
+        var (result, message) = (await DespiteOutagesAsync(equalsSource), verdict.IsConfirmed) switch
         {
             (true, true) => (DeployResult.Confirmed, "The keys equal the source, and the services run them."),
             (true, false) =>
@@ -92,7 +101,7 @@ internal sealed class Deploy(
         if (_undo is not var (revert, before)) return null;
         var change = revert.EventsOf(outcome);
         if (!new ChangeBlame(before, change).Explains(document.Services!.Verdict)) return null;
-        if (!await revert.IsOnlyChangeAsync(change)) return null;
+        if (!await DespiteOutagesAsync(() => revert.IsOnlyChangeAsync(change))) return null;
         try
         {
             await revert.RunAsync(change);

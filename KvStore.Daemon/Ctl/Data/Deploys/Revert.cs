@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -100,11 +101,11 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
         {
             Consistency = ReadConsistency.Quorum,
             Prefix = prefix,
-            KeysOnly = true,
             LimitRecords = Limits.ScanRecords,
         };
         var digest = RecordDigest.Of([]);
-        await foreach (var page in context.ScanAsync(client, request)) digest = digest.With(page.Records);
+        await foreach (var page in context.ScanAsync(client, request))
+            digest = digest.With(page.Records.Where(record => !TurnRecord.BelongsToProgram(record)));
         return digest;
     }
 }

@@ -11,6 +11,12 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
 
     public bool IsStopped { get; private init; }
 
+    /// <summary>Whether it is a zombie.</summary>
+    public bool HasEnded { get; private init; }
+
+    /// <summary>When it began, in clock ticks since the boot.</summary>
+    public long StartTicks { get; private init; }
+
     public bool HasTerminal => Terminal != 0;
 
     public bool IsInForeground => HasTerminal && Group == ForegroundGroup;
@@ -35,11 +41,14 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
         {
             // The name stands in parentheses, and may contain any character.
             var text = File.ReadAllText($"/proc/{pid}/stat");
-            if (text[(text.LastIndexOf(')') + 1)..].Split(' ', 8)
-                is not [_, var state, var parent, var group, var session, var terminal, var foreground, _]) return null;
+            if (text[(text.LastIndexOf(')') + 1)..].Split(' ', 22) is not
+                [_, var state, var parent, var group, var session, var terminal, var foreground, .., var start, _])
+                return null;
             return new(pid, Number(parent), Number(group), Number(session), Number(terminal), Number(foreground))
             {
                 IsStopped = state == "T",
+                HasEnded = state == "Z",
+                StartTicks = long.Parse(start, CultureInfo.InvariantCulture),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

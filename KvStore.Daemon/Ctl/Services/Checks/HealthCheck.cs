@@ -40,6 +40,7 @@ internal sealed class HealthCheck(string script, CtlContext context)
         {
             var environment = ChildProcess.Variables(variables, context);
             ChildProcess.Set(environment, [.. s_withheld.Select(name => (name, (string?)null))]);
+            ExemptLoopback(environment);
             (var exit, errors) = await BriefProcess.RunAsync(
                 ["/bin/sh", "-c", script], environment, s_timeout, cancellation);
             failure = exit.IsSuccess ? null : exit.IsExpired ? "the check timed out" : $"the check {exit.Brief}";
@@ -52,5 +53,17 @@ internal sealed class HealthCheck(string script, CtlContext context)
         if (cancellation.IsCancellationRequested || failure == _lastFailure) return failure;
         context.Warn(failure is null ? "the check has succeeded" : errors is "" ? failure : $"{failure}: {errors}");
         return _lastFailure = failure;
+    }
+
+    /// <summary>The program's proxy cannot reach the program, but curl and wget would ask it for localhost.</summary>
+    private static void ExemptLoopback(List<byte[]> environment)
+    {
+        var proxies = environment.Select(variable => RawArguments.Decode(variable).Split('=', 2))
+            .Where(pair => pair is [var name, not ""] && name.EndsWith("_proxy", StringComparison.OrdinalIgnoreCase))
+            .ToLookup(pair => pair[0], pair => pair[1]);
+        var exempt = proxies["no_proxy"].Concat(proxies["NO_PROXY"]).FirstOrDefault();
+        if (proxies.Count == 0 || exempt == "*") return;
+        exempt = $"{exempt},localhost,127.0.0.1,::1".TrimStart(',');
+        ChildProcess.Set(environment, ("no_proxy", exempt), ("NO_PROXY", exempt));
     }
 }

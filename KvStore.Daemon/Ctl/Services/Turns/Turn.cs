@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
@@ -8,9 +9,8 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 /// Lets the instances of a service stop for a change one at a time (docs/decisions/056-rolling-restarts.md). It has no
 /// I/O, and gets the time since the host's boot handed in.
 /// </summary>
-/// <param name="machine">See <see cref="TurnRecord.Machine"/>.</param>
 /// <param name="trial">How long a healthy holder keeps the turn.</param>
-internal sealed class Turn(byte[] key, ServiceProcess self, string machine, TimeSpan trial, Random jitter)
+internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random jitter)
 {
     /// <summary>All waiters see a free turn at once. The first put then spares most others theirs.</summary>
     private const int LongestJitterMs = 500;
@@ -45,13 +45,15 @@ internal sealed class Turn(byte[] key, ServiceProcess self, string machine, Time
     public TimeSpan? PatienceEnd => _waitsSince + s_patience + trial;
 
     private bool IsOwn => _seen?.Holder is { } holder
-        && (holder.Process.Id == self.Id || holder.IsOfPredecessorOf(self, machine));
+        && (holder.Process.Id == self.Process.Id || (holder.Precedes(self) && !_seen.IsWriterRunning));
 
     /// <summary>The watch is current, and shows this record, or none.</summary>
-    public void OnSeen(ScanRecord? record)
+    /// <param name="isWriterRunning">See <see cref="TurnRecord.IsWriterRunning"/>.</param>
+    public void OnSeen(ScanRecord? record, bool isWriterRunning = false)
     {
         if (_seen is null || _seen.Revision != record?.Revision) (_writeAt, _waitsSince) = (null, null);
-        (_seen, _denial) = (new(record?.Revision, record is { } found ? TurnRecord.Decode(found.Value) : null), null);
+        var holder = TurnRecord.Decode(record?.Value ?? default);
+        (_seen, _denial) = (new(record?.Revision, holder, isWriterRunning), null);
     }
 
     public void OnStale() => _seen = null;
@@ -108,11 +110,11 @@ internal sealed class Turn(byte[] key, ServiceProcess self, string machine, Time
     {
         _writing = puts ? WriteKind.Put : WriteKind.Delete;
         var unchanged = _seen!.Revision is { } revision ? WriteCondition.IfRevision(revision) : WriteCondition.IfAbsent;
-        var value = puts ? new TurnRecord(self, machine, (long)now.TotalMilliseconds).Encode() : [];
+        var value = puts ? (self with { SentMs = (long)now.TotalMilliseconds }).Encode() : [];
         return new WriteOperation(_writing.Value, key, value, Condition: unchanged);
     }
 
     /// <param name="Revision">Null if the key has no record.</param>
     /// <param name="Holder">Null also if the record is no turn.</param>
-    private sealed record Sighting(WireRevision? Revision, TurnRecord? Holder);
+    private sealed record Sighting(WireRevision? Revision, TurnRecord? Holder, bool IsWriterRunning);
 }

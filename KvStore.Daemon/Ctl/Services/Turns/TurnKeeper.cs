@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
 using KvStore.Protocol.Messages;
@@ -35,7 +36,7 @@ internal sealed class TurnKeeper : IAsyncDisposable
     public TurnKeeper(byte[] key, ServiceReporter service, TimeSpan trial, Action changed, CtlContext context)
     {
         (_key, _sources, _changed, _context) = (key, service.Sources, changed, context.Until(_stop.Token));
-        _turn = new Turn(key, service.Process, TurnRecord.OwnMachine(), trial, Random.Shared);
+        _turn = new Turn(key, TurnRecord.OfThis(service.Process), trial, Random.Shared);
         _following = Task.Run(FollowAsync);
     }
 
@@ -146,7 +147,8 @@ internal sealed class TurnKeeper : IAsyncDisposable
         await foreach (var update in client.WatchAsync(_key, new WatchOptions { IsKey = true }, round))
         {
             if (update.IsStale) Tell(turn => turn.OnStale());
-            else Tell(turn => turn.OnSeen(update.Records.TryGetValue(_key, out var record) ? record : null));
+            else if (!update.Records.TryGetValue(_key, out var record)) Tell(turn => turn.OnSeen(null));
+            else Tell(turn => turn.OnSeen(record, TurnRecord.Decode(record.Value)?.IsWriterRunning() == true));
         }
 
         return null;

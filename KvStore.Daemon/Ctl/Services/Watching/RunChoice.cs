@@ -47,11 +47,11 @@ internal sealed class RunChoice
 
     public static string Stall => $"has held back a change for over {SpokenDuration.Of(s_stallTime)}";
 
-    /// <summary>Whether a run is due that needs no turn: the first one, or one after a failure.</summary>
-    public bool MustRun => _latest is not null && _phase == Phase.Due;
+    /// <summary>Whether a run is due that needs no turn: the first one, or the repetition of a failed one.</summary>
+    public bool MustRun => _latest is not null && _phase == Phase.Due && !_differs;
 
-    /// <summary>Whether the records have changed since a successful run.</summary>
-    public bool WantsRun => _phase == Phase.Succeeded && _differs;
+    /// <summary>Whether the records have changed since the last run. A failed run may leave its service up.</summary>
+    public bool WantsRun => _phase is Phase.Succeeded or Phase.Due && _differs;
 
     public TurnNeed TurnNeed => WantsRun ? (_isStale ? TurnNeed.Later : TurnNeed.Take)
         : _phase == Phase.Succeeded && !_isStale ? TurnNeed.Release

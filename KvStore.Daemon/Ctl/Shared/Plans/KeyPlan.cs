@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -9,7 +10,8 @@ namespace KvStore.Daemon.Ctl.Shared.Plans;
 
 /// <summary>
 /// Compares wanted records with the stored ones, and returns the writes that make them equal. Each has the condition that
-/// its key is still as it was read. Records with a lease stay, because they belong to running programs.
+/// its key is still as it was read. Records with a lease and the turns of rollouts stay, because they
+/// belong to running programs.
 /// </summary>
 /// <param name="detail">How much <see cref="Changes"/> says. With less, the plan needs less memory.</param>
 internal sealed class KeyPlan(PlanDetail detail)
@@ -111,10 +113,12 @@ internal sealed class KeyPlan(PlanDetail detail)
             return Note("add", new Stored { Value = [] }, put with { Condition = WriteCondition.IfAbsent });
         }
 
-        if (stored.IsLeased && replaces)
+        if (stored.IsInUse && replaces)
         {
             Counts = Counts with { Kept = Counts.Kept + 1 };
-            Skip(put.Key.Span, Obstacle.Leased(put.Key).Reason);
+            Skip(put.Key.Span, stored.IsLeased
+                ? Obstacle.Leased(put.Key).Reason
+                : $"{Obstacle.Quoted(put.Key)} has the turn of a rollout");
             return null;
         }
 
@@ -129,8 +133,9 @@ internal sealed class KeyPlan(PlanDetail detail)
         return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
     }
 
-    /// <summary>Whether a key that was read has a record without a lease, and was not wanted so far.</summary>
-    public bool Has(ReadOnlySpan<byte> key) => _stored.TryGetValue(Encoding.Latin1.GetString(key), out var stored) && !stored.IsLeased;
+    /// <summary>Whether a key that was read has a record that no program uses, and was not wanted so far.</summary>
+    public bool Has(ReadOnlySpan<byte> key) =>
+        _stored.TryGetValue(Encoding.Latin1.GetString(key), out var stored) && !stored.IsInUse;
 
     /// <summary>Leaves a key as it is, and withdraws its write if it has one.</summary>
     public void Keep(ReadOnlySpan<byte> key)
@@ -184,7 +189,7 @@ internal sealed class KeyPlan(PlanDetail detail)
         List<WriteOperation> deletions =
         [
             .. from other in _stored
-               where prunes && !other.Value.IsLeased
+               where prunes && !other.Value.IsInUse
                let condition = WriteCondition.IfRevision(other.Value.Revision)
                select Note("delete", other.Value, new WriteOperation(WriteKind.Delete, Encoding.Latin1.GetBytes(other.Key), Condition: condition)),
         ];
@@ -200,8 +205,9 @@ internal sealed class KeyPlan(PlanDetail detail)
         var keepsValue = detail >= PlanDetail.MaskedValues && record.Value.Length <= ValueDiff.MaxBytes && _valueBytes < MaxTextBytes;
         if (keepsValue) _valueBytes += record.Value.Length;
         _stored[Encoding.Latin1.GetString(record.Key.Span)] = new Stored(
-            XxHash128.HashToUInt128(record.Value.Span), record.Value.Length, record.ExpiresAtMs ?? 0, record.Lease != 0 && !ReplacesLeased,
-            record.Revision, keepsValue ? record.Value.ToArray() : null);
+            XxHash128.HashToUInt128(record.Value.Span), record.Value.Length, record.ExpiresAtMs ?? 0,
+            !ReplacesLeased && TurnRecord.BelongsToProgram(record), record.Lease != 0, record.Revision,
+            keepsValue ? record.Value.ToArray() : null);
     }
 
     private static bool HasSecret(in Stored stored, in WriteOperation write) =>
@@ -220,5 +226,7 @@ internal sealed class KeyPlan(PlanDetail detail)
     private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff, UndoStep? Step);
 
     /// <summary>The hash of a value is enough to compare it.</summary>
-    private readonly record struct Stored(UInt128 ValueHash, int Bytes, ulong ExpiresAtMs, bool IsLeased, WireRevision Revision, byte[]? Value);
+    private readonly record struct Stored(
+        UInt128 ValueHash, int Bytes, ulong ExpiresAtMs, bool IsInUse, bool IsLeased, WireRevision Revision,
+        byte[]? Value);
 }

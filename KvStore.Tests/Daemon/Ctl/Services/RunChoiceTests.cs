@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
@@ -39,6 +40,18 @@ internal sealed class RunChoiceTests
 
         string.Join(' ', runs).ShouldBe(expectedRuns);
         $"{choice.Standing().State} {choice.Standing().Marks}".ShouldBe(standing);
+    }
+
+    [Test]
+    public void A_change_needs_the_turn_after_a_failed_run_too()
+    {
+        var choice = new RunChoice();
+        choice.OnRecords([], isStale: false, default);
+        choice.Start();
+        choice.OnExit(new ChildExit(1), default);
+        choice.OnRecords([RecordOf("a")], isStale: false, default);
+        choice.Advance(TimeSpan.FromHours(1));
+        (choice.MustRun, choice.TurnNeed).ShouldBe((false, TurnNeed.Take));
     }
 
     private static ScanRecord RecordOf(string value) =>

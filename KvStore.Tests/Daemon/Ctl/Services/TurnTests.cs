@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Services.Turns;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using NUnit.Framework;
@@ -28,6 +29,8 @@ internal sealed class TurnTests
     [TestCase("restarted Release", "Delete")]
     [TestCase("restarted Take", "Put")]
     [TestCase("rebooted Release", "Delete")]
+    [TestCase("upgraded Release", "Delete")]
+    [TestCase("alive Take Release", "")]
     [TestCase("namesake Take Release", "")]
     [TestCase("clone Take Release", "")]
     public void Inputs_lead_to_work(string inputs, string expected) => Play(inputs).Work.ShouldBe(expected);
@@ -49,7 +52,7 @@ internal sealed class TurnTests
 
     private static (string Work, string Report) Play(string inputs)
     {
-        var turn = new Turn("k"u8.ToArray(), s_self, "machine", TimeSpan.FromSeconds(10), new Random(1));
+        var turn = new Turn("k"u8.ToArray(), RecordOf(s_self, 0), TimeSpan.FromSeconds(10), new Random(1));
         var (work, now, index) = (new List<string>(), TimeSpan.FromSeconds(10), 0UL);
         foreach (var input in inputs.Split(' '))
         {
@@ -58,8 +61,8 @@ internal sealed class TurnTests
             else if (input is "ok" or "lost") turn.OnWritten(input == "ok", now);
             else if (input == "stale") turn.OnStale();
             else if (input == "denied") turn.OnDenied("no right");
-            else turn.OnSeen(
-                ValueOf(input) is { } value ? new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null) : null);
+            else if (ValueOf(input) is not { } value) turn.OnSeen(null);
+            else turn.OnSeen(new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null), input == "alive");
         }
 
         var report = turn.Amend(new(ServiceState.Trial, Digests: null), now);
@@ -77,15 +80,19 @@ internal sealed class TurnTests
         }
     }
 
+    private static TurnRecord RecordOf(ServiceProcess process, long sentMs, string machine = "machine") =>
+        new(process, sentMs) { Machine = machine };
+
     private static byte[]? ValueOf(string input) => input switch
     {
         "free" => null,
         "data" => """{"host": 3}"""u8.ToArray(),
-        "own" => new TurnRecord(s_self, "machine", 9_000).Encode(),
-        "restarted" => new TurnRecord(s_self with { Id = 2 }, "machine", 4_000).Encode(),
-        "namesake" => new TurnRecord(s_self with { Id = 2 }, "machine", 6_000).Encode(),
-        "rebooted" => new TurnRecord(s_self with { Id = 2, Boot = 6 }, "machine", 90_000).Encode(),
-        "clone" => new TurnRecord(s_self with { Id = 2, Boot = 6 }, "another machine", 1).Encode(),
-        _ => new TurnRecord(s_self with { Id = 2, Host = "host2" }, "machine", 1).Encode(),
+        "own" => RecordOf(s_self, 9_000).Encode(),
+        "restarted" or "alive" => RecordOf(s_self with { Id = 2 }, 4_000).Encode(),
+        "upgraded" => RecordOf(s_self with { Id = 2, Program = "shop-1.0" }, 4_000).Encode(),
+        "namesake" => RecordOf(s_self with { Id = 2 }, 6_000).Encode(),
+        "rebooted" => RecordOf(s_self with { Id = 2, Boot = 6 }, 90_000).Encode(),
+        "clone" => RecordOf(s_self with { Id = 2, Boot = 6 }, 1, "another machine").Encode(),
+        _ => RecordOf(s_self with { Id = 2, Host = "host2" }, 1).Encode(),
     };
 }

@@ -10,7 +10,8 @@ internal sealed class ModelTurn(FleetWorld world, ModelUnit unit, ServiceProcess
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    private readonly Turn _turn = new(ModelKey.Name, process, unit.Machine, unit.Trial, world.Random);
+    private readonly Turn _turn =
+        new(ModelKey.Name, new(process) { Machine = unit.Machine }, unit.Trial, world.Random);
 
     /// <summary>When the write in flight was sent, or null.</summary>
     private TimeSpan? _sentAt;

@@ -37,7 +37,7 @@ internal sealed class ModelWatch(FleetWorld world, ModelUnit unit, ServiceProces
         }
         else if (mayRun || _choice.MustRun)
         {
-            if (_applied is not null) World.OnStopForChange?.Invoke(Unit, Seen!.Value.ValueText);
+            if (_choice.WantsRun) World.OnStopForChange?.Invoke(Unit, Seen!.Value.ValueText);
             _choice.Start();
             World.Tell($"{Unit} runs with {Seen!.Value.ValueText}");
             (Program, _applied) = (new(World, Unit.Traits, Seen.Value.ValueText, Unit.Trial, isJob: true), null);
