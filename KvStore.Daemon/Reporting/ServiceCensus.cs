@@ -8,6 +8,9 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
 {
     private const int MaxHalts = 10;
 
+    /// <summary>How a sentence of <see cref="Halts"/> begins if the holder's state is known.</summary>
+    public const string Halted = "A rollout has halted";
+
     public static ServiceCensus None { get; } = new([]);
 
     /// <summary>The running services that cannot write their fallback files.</summary>
@@ -47,7 +50,7 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
     {
         var (host, remedy) = (ServicesDocument.Escaped(wait.Host), ServicesDocument.Escaped(wait.Remedy));
         if (holders.MaxBy(received => received.ArrivedMs) is not { } holder)
-            return $"A rollout waits for {host}, which has the turn. If that host is lost, run: {remedy}";
+            return $"A rollout waits for {host}, which has the turn. If that host is lost, run on a node: {remedy}";
         var cause = StateOf(holder) switch
         {
             ServiceState.Silent => "has stopped reporting. Repair its host",
@@ -59,8 +62,8 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
         };
         return cause is null
             ? null
-            : $"A rollout has halted: {ServicesDocument.Escaped(holder.Report.Process.Title)} on {host} has the turn, "
-                + $"and {cause}. To go on without it, run: {remedy}";
+            : $"{Halted}: {ServicesDocument.Escaped(holder.Report.Process.Title)} on {host} has the turn, "
+                + $"and {cause}. To let the next instance try the change, run on a node: {remedy}";
     }
 
     private IEnumerable<ServiceProcess> Running(ServiceMarks mark) =>

@@ -93,7 +93,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
-    public string Text()
+    /// <param name="showsHalts">False if the reader need not act on them.</param>
+    public string Text(bool showsHalts = true)
     {
         var table = new TextTable("SERVICE", "HOST", "STATE", "DETAIL");
 
@@ -115,7 +116,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         var summary = Verdict.IsConfirmed
             ? Confirmation()
             : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
-        summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
+        if (showsHalts) summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
         return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
     }
 

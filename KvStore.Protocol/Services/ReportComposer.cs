@@ -57,7 +57,8 @@ internal sealed class ReportComposer
     public bool End(ServiceState state, string reason) =>
         Set(new ServiceStanding(state, [.. _report.Sources.Select(part => part.Digest)], reason)
         {
-            Marks = _marks & (ServiceMarks.HasTurn | (state == ServiceState.Exited ? ServiceMarks.HasFailed : 0)),
+            Marks = _marks & (ServiceMarks.HasTurn
+                | (state == ServiceState.Exited ? ServiceMarks.HasFailed | ServiceMarks.AwaitsTurn : 0)),
         });
 
     /// <param name="nowMs">The time since the host's boot.</param>

@@ -20,6 +20,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     /// <summary>A confirmation outlasts the trial of a later change. Otherwise a busy prefix would never get one.</summary>
     private readonly HashSet<(string, ulong)> _confirmed = [];
 
+    /// <summary>Those during the wait. The nodes forget one as soon as its successor has crashed, too.</summary>
+    private readonly Dictionary<(string, ulong), ReceivedReport> _earlyCrashes = [];
+
     private readonly Dictionary<ServiceSource, DigestHistory> _digests = [];
     private ServicesReply _reply = new([], []);
     private long _nowMs;
@@ -40,7 +43,9 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         foreach (var received in reply.Reports.Where(received => goal.Covers(received.Report.Process)))
         {
             if (_reports.GetValueOrDefault(received.Key)?.Report.Sequence > received.Report.Sequence) continue;
-            _reports[received.Key] = received.Shifted(askedMs);
+            var shifted = _reports[received.Key] = received.Shifted(askedMs);
+            if (waitBeganMs is not null && shifted.Report.IsEarlyCrash && IsNew(shifted))
+                _earlyCrashes[received.Key] = shifted;
         }
 
         // Only the nodes know which tokens are revoked. They show it by no longer listing a replaced process.
@@ -78,7 +83,7 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
 
         // The cluster notices the end of an upgrade only some seconds after the last node has restarted.
         var staysOld = problems.Contains(RolloutProblem.OldNodes) && _nowMs - waitBeganMs > ServiceReport.SilentAfterMs;
-        var failures = FinalFailures();
+        List<ReceivedReport> failures = [.. FinalFailures(), .. RepeatedCrashes()];
         var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || failures.Count > 0;
         return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal)
         {
@@ -215,6 +220,11 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
                 });
             }).ToList();
     }
+
+    /// <summary>Returns the early crashes with the latest records, if one program has had several.</summary>
+    private IEnumerable<ReceivedReport> RepeatedCrashes() => _earlyCrashes.Values
+        .Where(crash => IsAboutLatest(crash) && !crash.Report.Has(ServiceMarks.AwaitsTurn))
+        .GroupBy(crash => crash.Report.Process.Program).Where(crashes => crashes.Count() > 1).SelectMany(all => all);
 
     /// <summary>A stop has a reason only if the program has ended by itself.</summary>
     private static bool HasEndedInTrial(ServiceReport report) => !report.Has(ServiceMarks.HasPassed)

@@ -10,7 +10,7 @@ internal sealed record TurnWait(string Host, string Remedy)
     public const string Waiting = "waiting for its turn";
 
     private const string BeforeHost = $"{Waiting}, which ", AfterHost = " has",
-        BeforeRemedy = "; if that host is lost, run: ";
+        BeforeRemedy = "; if that host is lost, run on a node: ";
 
     public string Detail => BeforeHost + Host + AfterHost;
 

@@ -76,7 +76,7 @@ internal sealed class RolloutUnitTests
         var other = _fleet.Hosts.First(host => host != holder);
         Expect(await deploy, 10,
             $"{holder.Name} has the turn.*kvctl delete '{{shop}}/rollout'.*kvctl undo.*still in place");
-        other.Try("kvctl check").Out.ShouldContain("kvctl delete '{shop}/rollout'");
+        other.Try("kvctl check").Out.ShouldMatch("^KVD WARNING: .*sudo kvctl delete '{shop}/rollout'");
         other.Try("kvctl doctor").Out.ShouldContain("wait for their turn");
         _fleet.Restarted().ShouldBeSubsetOf([holder]);
 

@@ -90,7 +90,7 @@ internal sealed class SyncCommand : CtlCommand
         await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
         var (plan, writes) = await CompareAsync(client, _plan.DetailOf(parse, context));
         var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
-        if (parse.GetValue(_undo) && writes.Count > 0) await deploy!.PrepareUndoAsync(plan);
+        if (deploy is not null && writes.Count > 0) await deploy.PrepareAsync(plan, parse.GetValue(_undo));
         var run = new PlanRun(client, plan, prefix, context)
         {
             IsPlan = isPlan,

@@ -21,7 +21,9 @@ internal sealed class CheckCommand : CtlCommand
         [
             new HelpSection("Exit status of this command", [
                 new("0", "OK: the cluster is healthy"),
-                new("1", "WARNING: the cluster is degraded, moves are paused, backups are late or unusable, or a token or certificate expires soon"),
+                new("1",
+                    "WARNING: the cluster is degraded, moves are paused, a rollout has halted, backups are late or "
+                    + "unusable, or a token or certificate expires soon"),
                 new("2", "CRITICAL: the cluster refuses some requests, or no node responds"),
                 new("3", "UNKNOWN: invalid command line, invalid token, or the cluster is not bootstrapped")]),
         ];
@@ -36,8 +38,7 @@ internal sealed class CheckCommand : CtlCommand
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
             var state = MonitoringState.Of(cluster, parse.GetValue(_snapshotAge), context.Streams.Time.GetUtcNow());
-            if (!context.Settings.Json)
-                state = state.With(await ServiceDiagnosis.AskAsync(client, context.Interrupted));
+            state = state.With(await ServiceDiagnosis.AskAsync(client, context.Interrupted));
             context.Print(StatusDocument.Json(cluster), state.Line);
             return state.Code;
         }

@@ -111,8 +111,23 @@ const lineOf = (what, rows) => {
   return make('p', {}, `${what}: `, ...visibleText(names.slice(0, shownNames).join(', ')), `${more}.`, ...link);
 };
 
-/** Names the failed and the lost services on the status tab. A port without the API has no route for that. */
+/** A port without the API names no service, but its metrics count them. */
+const followServiceCounts = async signal => {
+  while (!signal.aborted) {
+    const metrics = await fetch('metrics', { signal }).then(response => response.text()).catch(() => '');
+    if (signal.aborted) return;
+    const failed = [...metrics.matchAll(/^kvd_services\{state="(?:rejected|exited)"\} (\d+)/gm)]
+      .reduce((sum, [, number]) => sum + Number(number), 0);
+    $('service-problems').className = 'critical edged';
+    $('service-problems').hidden = failed === 0;
+    show($('service-problems'), make('p', {}, `Failed services: ${count(failed)}. 'kvctl services' names them.`));
+    await pause(idleMs);
+  }
+};
+
+/** Names the failed and the lost services on the status tab. */
 export const followServiceProblems = async signal => {
+  if (!session.identity) await followServiceCounts(signal);
   while (session.identity && !signal.aborted) {
     const began = performance.now();
     const { services: rows = [], halts = [] } = await services('', signal).catch(() => ({}));

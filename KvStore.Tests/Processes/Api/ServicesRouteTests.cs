@@ -122,6 +122,8 @@ internal sealed class ServicesRouteTests
         await tab.FitsPhonesAsync();
         await tab.ClickAsync("#service-problems a");
         await tab.ShowsAsync(States, "rejected");
+        await using var monitoring = await browser.OpenAsync($"http://127.0.0.1:{_cluster.Nodes[0].HttpPort}/");
+        await monitoring.MentionsAsync("#service-problems.critical", "Failed services: 1.");
 
         static bool NamesBoth(ProcessResult run) => run.Out.Split("Services that ").Length == 3;
     }

@@ -53,6 +53,21 @@ internal sealed class DeployTests : RollingFixture
     }
 
     [Test]
+    public void Crashes_soon_after_the_trial_are_undone_and_a_deploy_warns_of_missing_instances()
+    {
+        BackgroundProcess[] fleet = [.. Enumerable.Range(0, 2).Select(_ => Instance(
+            "exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--", "sh", "-c",
+            "echo $A; read x; exit 3"))];
+        Confirm();
+        var deploy = Deploy("A=2", Undo, "--min", "3").Prints("--min asks for 3 services, but only 2");
+        foreach (var instance in fleet) instance.Prints("1\n2\n");
+        Table(table => table.Contains("current  (2 processes)", StringComparison.Ordinal));
+        foreach (var instance in fleet) instance.Type("\n");
+        deploy.Prints("Records reverted: 1");
+        Records.ShouldBe("A=1");
+    }
+
+    [Test]
     public void Another_writers_change_is_never_undone()
     {
         var instance = Fleet(1)[0];

@@ -18,9 +18,12 @@ internal sealed class RollingTests : RollingFixture
         Confirm();
         Put("bad");
         Shows("has failed. Correct or undo the change, or repair and restart that service. "
-            + $"To go on without it, run: kvctl delete '{TurnKey}'");
+            + $"To let the next instance try the change, run on a node: sudo kvctl delete '{TurnKey}'");
         plain.Prints("bad\n");
         Rolling(4).Prints("bad\n").End().ExitCode.ShouldBe(3);
+        var waiter = Array.FindIndex(fleet, instance => instance.Out == "1\n");
+        fleet[waiter].Kill();
+        fleet[waiter] = Rolling(waiter).Prints("waiting for its turn");
         Put("1");
         Eventually.Holds(() => Cluster.Operate("get", TurnKey, "--quorum").ExitCode == 3);
         fleet.Count(instance => instance.Out == "1\n").ShouldBe(2);

@@ -159,6 +159,21 @@ internal sealed class FailureTests
             .IsConfirmed.ShouldBe(isConfirmed);
     }
 
+    [TestCase(1, ServiceMarks.None, true, false)]
+    [TestCase(2, ServiceMarks.None, true, true)]
+    [TestCase(2, ServiceMarks.None, false, false)]
+    [TestCase(2, ServiceMarks.AwaitsTurn, true, false, Description = "it has not run the change")]
+    public void A_second_early_crash_ends_a_wait(int crashes, ServiceMarks marks, bool isLatest, bool ends)
+    {
+        var rollout = new Rollout(s_goal, 0);
+        var verdicts = Enumerable.Range(1, crashes).Select(run =>
+        {
+            var crashed = Run(run, ServiceState.Exited, Passed | marks);
+            return rollout.Judge(Reply((isLatest ? crashed : Outdated(crashed), 0)), run * 20_000);
+        });
+        verdicts.ToList()[^1].FinalFailures.Any().ShouldBe(ends);
+    }
+
     [Test]
     public void A_confirmed_process_that_misses_a_report_holds_the_wait_up()
     {

@@ -22,13 +22,18 @@ internal sealed class Deploy(
     /// <summary>Set by <see cref="PrepareUndoAsync"/>.</summary>
     private (Revert Revert, RolloutVerdict Before)? _undo;
 
-    /// <summary>Notes the old records, and the services that run them. Call it before the writes.</summary>
-    public async Task PrepareUndoAsync(KeyPlan plan)
+    /// <summary>Notes the services, and for an undo the old records. Call it before the writes.</summary>
+    public async Task PrepareAsync(KeyPlan plan, bool undoes)
     {
-        var revert = new Revert(client, goal.Prefix, context);
-        await revert.PrepareAsync(plan);
+        var revert = undoes ? new Revert(client, goal.Prefix, context) : null;
+        if (revert is not null) await revert.PrepareAsync(plan);
         await using var survey = new RolloutSurvey(client, goal, waits: false, context.Interrupted);
-        _undo = (revert, (await survey.AskAsync()).Verdict);
+        var before = (await survey.AskAsync()).Verdict;
+        if (revert is not null) _undo = (revert, before);
+        var running = before.Services.Count(row => row.State < ServiceState.Stopped);
+        if (running > 0 && running < goal.MinServices)
+            context.Warn(
+                $"--min asks for {goal.MinServices} services, but only {running} can serve during this change");
     }
 
     /// <returns>The exit status.</returns>
@@ -40,6 +45,7 @@ internal sealed class Deploy(
         try
         {
             document = document with { Services = await AwaitServicesAsync() };
+            Show(document.Services, showsHalts: BlamedChange(document, outcome) is null);
             document = await UndoAsync(document, outcome) ?? await ConcludeAsync(document);
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
@@ -55,6 +61,15 @@ internal sealed class Deploy(
         return document.Result == DeployResult.Confirmed ? ExitCode.Done : ExitCode.Partial;
     }
 
+    private static string Leftovers(RolloutVerdict verdict)
+    {
+        var waiting = verdict.Services.Where(row => row.Report is { HasEnded: false } report
+            && report.Has(ServiceMarks.AwaitsTurn)).Select(row => row.Report.Process.Host).Distinct().Order().ToList();
+        var hosts = ServicesDocument.Escaped(string.Join(", ", waiting));
+        return "The services are not confirmed with the previous values."
+            + (waiting is [] ? "" : $" The change may still run on {hosts}, until the rollout goes on.");
+    }
+
     private string CauseOf(Exception failure) =>
         context.Interrupted.IsCancellationRequested || failure is not KvException error
             ? "kvctl was interrupted"
@@ -66,13 +81,16 @@ internal sealed class Deploy(
         return await status.RetryOutagesAsync(read, _clock.Elapsed < wait ? wait - _clock.Elapsed : TimeSpan.Zero);
     }
 
-    private async Task<ServicesDocument> AwaitServicesAsync(bool showsSuccess = true)
+    private async Task<ServicesDocument> AwaitServicesAsync()
     {
         await using var survey = new RolloutSurvey(client, goal, waits: true, context.Interrupted);
-        var services = await survey.AwaitAsync(wait, context);
-        if (!context.Settings.Json && (showsSuccess || !services.Verdict.IsConfirmed)) _output.Print(services.Text());
+        return await survey.AwaitAsync(wait, context);
+    }
+
+    private void Show(ServicesDocument services, bool showsHalts = true)
+    {
+        if (!context.Settings.Json) _output.Print(services.Text(showsHalts));
         _output.Flush();
-        return services;
     }
 
     private async Task<DeployDocument> ConcludeAsync(DeployDocument document)
@@ -95,12 +113,15 @@ internal sealed class Deploy(
         : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has failed with it for good."
         : " It is not undone, because the failure may have another cause.";
 
+    /// <returns>The deploy's writes, if they have made a service fail, and may be undone. Otherwise null.</returns>
+    private List<WatchEvent>? BlamedChange(DeployDocument document, PlanOutcome outcome) =>
+        _undo is var (revert, before) && revert.EventsOf(outcome) is var change
+        && new ChangeBlame(before, change).Explains(document.Services!.Verdict) ? change : null;
+
     /// <returns>Null if there is nothing to undo.</returns>
     private async Task<DeployDocument?> UndoAsync(DeployDocument document, PlanOutcome outcome)
     {
-        if (_undo is not var (revert, before)) return null;
-        var change = revert.EventsOf(outcome);
-        if (!new ChangeBlame(before, change).Explains(document.Services!.Verdict)) return null;
+        if (_undo is not var (revert, _) || BlamedChange(document, outcome) is not { } change) return null;
         if (!await DespiteOutagesAsync(() => revert.IsOnlyChangeAsync(change))) return null;
         try
         {
@@ -131,9 +152,10 @@ internal sealed class Deploy(
         const string Undone = "The change has failed, and is undone.";
         try
         {
-            var after = await AwaitServicesAsync(showsSuccess: false);
+            var after = await AwaitServicesAsync();
+            if (!after.Verdict.IsConfirmed) Show(after);
             var count = after.Verdict.Confirmed;
-            var state = !after.Verdict.IsConfirmed ? "The services are not confirmed with the previous values."
+            var state = !after.Verdict.IsConfirmed ? Leftovers(after.Verdict)
                 : count == 1 ? "1 service runs the previous values."
                 : $"{HumanText.Count(count)} services run the previous values.";
             return document with { AfterUndo = after, Message = $"{Undone} {state}" };

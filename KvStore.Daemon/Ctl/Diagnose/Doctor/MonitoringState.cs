@@ -37,9 +37,10 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
     public static MonitoringState Of(RequestError failure) =>
         new(failure.Code is KvError.Unauthorized or KvError.NotInitialized ? Unknown : Critical, failure.Message);
 
-    /// <summary>Adds the findings about services. The code stays, because it describes the cluster.</summary>
+    /// <summary>Adds the findings about services. A remark leaves the code as it is.</summary>
     public MonitoringState With(IReadOnlyList<DoctorFinding> services) => services is [] ? this : this with
     {
+        Code = services.All(finding => finding.IsRemark) ? Code : Math.Max(Code, Warning),
         Sentence = string.Join(". ", [Sentence, .. services.Select(finding => finding.What), "See 'kvctl services'"]),
     };
 

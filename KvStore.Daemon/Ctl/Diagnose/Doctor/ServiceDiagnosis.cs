@@ -51,7 +51,9 @@ internal static class ServiceDiagnosis
         }
 
         foreach (var halt in services.Halts.Take(MaxNames))
-            yield return new(halt, "The waiting services keep their old values until then.", IsRemark: true);
+            yield return new(
+                halt, "The waiting services keep their old values until then.",
+                IsRemark: !halt.StartsWith(ServiceCensus.Halted, StringComparison.Ordinal));
         if (NamesOf(services.Unsaved) is { } unsaved)
             yield return new(
                 $"Services that cannot write their fallback files: {unsaved}",

@@ -111,7 +111,7 @@ internal sealed class Restarter(
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed, context.Interrupted);
         var started = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var values = _choice.Start();
+        var values = _choice.Start(isTurnTaken: _choice.MayDefer && Turn is not null && await Turn.IsTakenAsync());
         supply.Publish(_clock.Elapsed);
         Report();
         var options = new ChildOptions

@@ -68,6 +68,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>Whether the command runs, and should have other variables.</summary>
     public bool WantsRestart => !_state.IsStopping && !MustStop && _run is not null && !RunsWith(Wanted);
 
+    /// <summary>Whether the first run can have the saved values, and leave other ones to its turn.</summary>
+    public bool MayDefer => _run is null && Saved?.HasVariablesOf(Wanted) == false;
+
     /// <summary>A standby releases the turn, too. It may never get the lock.</summary>
     public TurnNeed TurnNeed => WantsRestart ? (_offer.IsStale ? TurnNeed.Later : TurnNeed.Take)
         : _state.Run is RunPhase.Passed or RunPhase.Standby && RunsWith(Latest) && IsCurrent ? TurnNeed.Release
@@ -162,9 +165,11 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     }
 
     /// <summary>Returns the values for the next run of the command.</summary>
-    public ValueSet Start()
+    /// <param name="isTurnTaken">Whether another instance has the turn. The wanted values may fail there.</param>
+    public ValueSet Start(bool isTurnTaken = false)
     {
-        _run = new Run(Wanted ?? throw new InvalidOperationException("the command has no values"), _run?.Values);
+        var values = isTurnTaken && MayDefer ? Saved : Wanted;
+        _run = new Run(values ?? throw new InvalidOperationException("the command has no values"), _run?.Values);
         Apply(ValueEvent.Start);
         return _run.Values;
     }
@@ -239,7 +244,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         if (IsPausing && (exit.IsFailure || !exit.FollowsSignal)) return true;
         if (_state.HasPassed || (check is null && !IsFailure(exit))) return false;
         var hasOthers = HasOtherValues;
-        if (!RunsWith(Latest)) return hasOthers;
+        if (!RunsWith(Latest)) return hasOthers || !RunsWith(Wanted);
         var count = (_failure?.Count ?? 0) + 1;
         var changed = hasOthers ? _run!.Values.NamesChangedSince(Saved!) : "";
         _failure = new Failure(

@@ -44,6 +44,9 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>When a wait becomes a failure, or null.</summary>
     public TimeSpan? PatienceEnd => _waitsSince + s_patience + trial;
 
+    /// <summary>Whether another process has the turn.</summary>
+    public bool IsTaken => _seen?.Holder is not null && !IsOwn;
+
     private bool IsOwn => _seen?.Holder is { } holder
         && (holder.Process.Id == self.Process.Id || (holder.Precedes(self) && !_seen.IsWriterRunning));
 
@@ -99,7 +102,7 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
 
     private string Obstacle() => _denial ?? _seen switch
     {
-        { Holder.Process.Host: var host } => $"{new TurnWait(host, $"kvctl delete {KeyEncoding.ForShell(key)}")}",
+        { Holder.Process.Host: var host } => $"{new TurnWait(host, $"sudo kvctl delete {KeyEncoding.ForShell(key)}")}",
         { Revision: not null } =>
             $"{TurnWait.Waiting}, but '{ServiceStatus.Text(key)}' has other data: give --rolling a key of its own",
         null => $"{TurnWait.Waiting}, which needs a majority of the nodes",

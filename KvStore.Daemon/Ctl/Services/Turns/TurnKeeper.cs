@@ -15,8 +15,12 @@ internal sealed class TurnKeeper : IAsyncDisposable
     private static readonly TimeSpan s_outagePause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_denialPause = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long a start waits for the first state of the key.</summary>
+    private static readonly TimeSpan s_startDelay = TimeSpan.FromSeconds(2);
+
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stop = new();
+    private readonly TaskCompletionSource _firstNews = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly byte[] _key;
     private readonly IReadOnlyList<ServiceSource> _sources;
     private readonly Turn _turn;
@@ -60,6 +64,13 @@ internal sealed class TurnKeeper : IAsyncDisposable
     }
 
     private static TimeSpan Now => TimeSpan.FromMilliseconds(BootClock.NowMs);
+
+    /// <summary>Returns whether another process is known to have the turn.</summary>
+    public async Task<bool> IsTakenAsync()
+    {
+        await _firstNews.Task.WaitAsync(s_startDelay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate) return _turn.IsTaken;
+    }
 
     /// <returns>Whether the program may stop now.</returns>
     public bool Step(TurnNeed need)
@@ -187,6 +198,7 @@ internal sealed class TurnKeeper : IAsyncDisposable
     private void Tell(Action<Turn> news)
     {
         lock (_gate) news(_turn);
+        _firstNews.TrySetResult();
         _changed();
     }
 }

@@ -39,7 +39,8 @@ internal sealed class TurnTests
     [TestCase("other Keep", "Trial None: ")]
     [TestCase("denied Release", "Trial None: ")]
     [TestCase("other Take",
-        "Behind AwaitsTurn: waiting for its turn, which host2 has; if that host is lost, run: kvctl delete k")]
+        "Behind AwaitsTurn: waiting for its turn, which host2 has; if that host is lost, "
+        + "run on a node: sudo kvctl delete k")]
     [TestCase("other Take 909 Take", "Rejected AwaitsTurn: waiting for its turn, which host2 has")]
     [TestCase("other Take 907 Take", "Behind")]
     [TestCase("other Take 900 other 9 Take", "Behind", Description = "the holder has put the key again")]

@@ -125,7 +125,10 @@ internal sealed class ModelExec : ModelKvctl
 
     private void Start()
     {
-        (_running, _check, _checks) = (_choice.Start(), null, default);
+        var defers = _running is null && Unit.Saved is not null && Turn?.IsTaken() == true;
+        (_running, _check, _checks) = (_choice.Start(defers), null, default);
+        if (defers) World.Count("starts during another's turn");
+        if (defers) Unit.Saved!.HasVariablesOf(_running).ShouldBeTrue("it starts with its copy");
         var value = ValueOf(_running);
         _choice.OnRunning(World.Now);
         World.Tell($"{Unit} starts with {value}");

@@ -37,6 +37,13 @@ internal sealed class ModelTurn(FleetWorld world, ModelUnit unit, ServiceProcess
         return mayStop;
     }
 
+    /// <summary>As at a start, which waits for the first state of the key.</summary>
+    public bool IsTaken()
+    {
+        if (!unit.IsDenied && !unit.IsCut) _turn.OnSeen(world.Key.Record);
+        return _turn.IsTaken;
+    }
+
     public ServiceStanding Amend(ServiceStanding standing) => _turn.Amend(standing, Now);
 
     private void Answer(TimeSpan sentAt, bool isApplied)
