@@ -11,13 +11,15 @@ public sealed class PartitionScan : IDisposable
 {
     private readonly ReadContext _context;
     private readonly int _lease;
-    private readonly RecordCursor _cursor;
+    private readonly bool _includeOverlay;
+    private readonly long _nowMs;
+    private RecordCursor _cursor;
     private bool _started;
 
     internal PartitionScan(PartitionStore store, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long nowMs)
     {
         _context = ReadContext.Begin(store, StorageKey.UserSpace);
-        _lease = _context.Lease;
+        (_lease, _includeOverlay, _nowMs) = (_context.Lease, includeOverlay, nowMs);
         try
         {
             _cursor = _context.Scan(start, end, includeOverlay, nowMs);
@@ -49,6 +51,13 @@ public sealed class PartitionScan : IDisposable
     /// <summary>Moves to the next record. It may be a tombstone or have expired, which the caller must judge. False at the end.</summary>
     /// <exception cref="CorruptionException">A table in the way is corrupt.</exception>
     public bool MoveNext() => _context.MoveNext(_cursor, ref _started);
+
+    /// <summary>Begins again before the first record of another range, in the same state.</summary>
+    internal void Restart(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        _context.EndScans();
+        (_cursor, _started) = (_context.Scan(start, end, _includeOverlay, _nowMs), false);
+    }
 
     public void Dispose() => _context.End(_lease);
 }

@@ -55,7 +55,8 @@ internal sealed class ApiHandler(
     }
 
     private static bool IsWrite(HttpExchange exchange) =>
-        exchange.Method is "PUT" or "POST" or "DELETE" && !exchange.Path.SequenceEqual(GetManyRoute.Route.Path);
+        exchange.Method is "PUT" or "POST" or "DELETE" && !exchange.Path.SequenceEqual(GetManyRoute.Route.Path)
+        && !exchange.Path.SequenceEqual(ChangesRoute.Route.Path);
 
     private async ValueTask<HttpResponse> AnswerAsync(HttpExchange exchange, ApiConnection connection)
     {

@@ -45,6 +45,7 @@ internal static class Schemas
         (MembersDocument.Schema, MembersDocument.JsonSchema),
         (OperationDocument.Schema, OperationDocument.JsonSchema),
         (OverviewDocument.Schema, OverviewDocument.JsonSchema),
+        (ChangesDocument.Schema, ChangesDocument.JsonSchema),
         (DeletedDocument.Schema, DeletedDocument.JsonSchema),
         (PrefixDocument.Schema, PrefixDocument.JsonSchema),
         (ProgressDocument.Schema, ProgressDocument.JsonSchema),

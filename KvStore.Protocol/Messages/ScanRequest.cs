@@ -7,8 +7,8 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// Asks for one page of records in key order, across partitions.
 /// <code>
-/// u8 consistency, u8 flags (1 keys only), u32 limit of records, u32 limit of bytes,
-/// u16 n + n bytes prefix, start, end, cursor (each)
+/// u8 consistency, u8 flags (1 keys only, 2 listing), u32 limit of records, u32 limit of bytes,
+/// u16 n + n bytes prefix, start, end, cursor (each); for a listing, also delimiter and part
 /// </code>
 /// </summary>
 public sealed partial record ScanRequest
@@ -36,18 +36,30 @@ public sealed partial record ScanRequest
     /// <summary>The cursor of the last page. Empty = the first page. Opaque, and only valid with the same other fields.</summary>
     public ReadOnlyMemory<byte> Cursor { get; init; }
 
+    /// <summary>
+    /// Makes the scan a listing, whose page ends early only if it would take long. So its caller need not join pages,
+    /// which would show a partition at several moments.
+    /// </summary>
+    internal ListingFilter? Listing { get; init; }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt8((byte)Consistency);
-        writer.Bool(KeysOnly);
+        writer.UInt8((byte)((KeysOnly ? 1 : 0) | (Listing is null ? 0 : 2)));
         writer.UInt32(LimitRecords);
         writer.UInt32(LimitBytes);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Start.Span);
         writer.Bytes16(End.Span);
         writer.Bytes16(Cursor.Span);
+        if (Listing is not null)
+        {
+            writer.Bytes16(Listing.Delimiter.Span);
+            writer.Bytes16(Listing.Part.Span);
+        }
+
         writer.Complete();
     }
 
@@ -56,16 +68,18 @@ public sealed partial record ScanRequest
     public static ScanRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
+        var (consistency, flags) = (reader.ReadReadConsistency(), reader.ReadFlags(known: 3));
         var request = new ScanRequest
         {
-            Consistency = reader.ReadReadConsistency(),
-            KeysOnly = reader.ReadBool(),
+            Consistency = consistency,
+            KeysOnly = (flags & 1) != 0,
             LimitRecords = reader.ReadUInt32(),
             LimitBytes = reader.ReadUInt32(),
             Prefix = reader.ReadBytes16().ToArray(),
             Start = reader.ReadBytes16().ToArray(),
             End = reader.ReadBytes16().ToArray(),
             Cursor = reader.ReadBytes16().ToArray(),
+            Listing = (flags & 2) == 0 ? null : new(reader.ReadBytes16().ToArray(), reader.ReadBytes16().ToArray()),
         };
         reader.End();
         return request;

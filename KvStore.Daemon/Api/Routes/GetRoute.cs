@@ -110,7 +110,7 @@ internal static class GetRoute
 
         public long RetainedBytes => 0;
 
-        public async ValueTask<Reading> ReadAsync(NodeCalls calls, Action onProgress)
+        public async ValueTask<Reading> ReadAsync(NodeCalls calls)
         {
             const ReadConsistency quorum = ReadConsistency.Quorum;
             var result = await (_isSmall ? calls.GetAsync(key, quorum) : calls.GetSizeAsync(key, quorum));

@@ -12,6 +12,8 @@ namespace KvStore.Daemon.Api.Routes;
 /// <summary>Lists keys, a page at a time. A cursor is a checksum of the prefix and the next key, and then that key.</summary>
 internal static class ListRoute
 {
+    private const uint PageBytes = 5 << 20;
+
     private static readonly Parameter s_start = new("start", "the first key that may appear");
     private static readonly Parameter s_cursor = new("cursor", "Kvd-Cursor of the page before");
     private static readonly Parameter s_delimiter = new("delimiter", "keys that have it after the prefix appear as one line, with their common prefix");
@@ -19,7 +21,7 @@ internal static class ListRoute
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
 
     private static readonly Parameter<uint> s_limit = new(
-        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at about 4 MiB", $"a number from 1 to {Limits.ScanRecords}",
+        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at 4 to 5 MiB", $"a number from 1 to {Limits.ScanRecords}",
         text => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) && limit is > 0 and <= Limits.ScanRecords ? limit : null)
     {
         Type = "integer",
@@ -52,18 +54,20 @@ internal static class ListRoute
     private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
         var prefix = request.Bytes(Parameters.Prefix) ?? [];
-        var first = new ScanRequest
+        var scan = new ScanRequest
         {
             Prefix = prefix,
             Start = request.Text(s_cursor) is { Length: > 0 } cursor ? StartOf(cursor, prefix) : request.Bytes(s_start),
             KeysOnly = request.Get(s_keysOnly) ?? false,
             LimitRecords = request.Get(s_limit) ?? 1000,
+            LimitBytes = PageBytes,
+            Listing = new(request.Bytes(s_delimiter), request.Bytes(s_contains)),
         };
-        if (first.Check() is { } fault) throw new KvException(fault.Code, fault.Message);
+        if (scan.Check() is { } fault) throw new KvException(fault.Code, fault.Message);
 
         // A malformed header is refused before the wait.
         _ = request.Get(Parameters.Delta);
-        var query = new PageQuery(first, request.Bytes(s_delimiter) ?? [], request.Text(s_contains));
+        var query = new PageQuery(scan);
         return new ConditionalRead(request, consistency => query.ReadAsync(request.Calls, consistency), () => query)
             .RespondAsync();
     }

@@ -31,6 +31,7 @@ internal sealed class OpenApiSchemas
     {
         [ActivityDocument.Schema] = ActivityDocument.JsonSchema,
         [CallerDocument.Schema] = CallerDocument.JsonSchema,
+        [ChangesDocument.Schema] = ChangesDocument.JsonSchema,
         [DeletedDocument.Schema] = DeletedDocument.JsonSchema,
         [ErrorDocument.Schema] = ErrorDocument.JsonSchema,
         [KeyChangeDocument.Schema] = KeyChangeDocument.JsonSchema,

@@ -26,7 +26,7 @@ internal sealed class PageHistory
     public long Bytes { get; private set; }
 
     /// <param name="lines">In key order.</param>
-    public void Add(string tag, List<KeyListing.Line> lines)
+    public void Add(string tag, IReadOnlyList<ScanRecord> lines)
     {
         if (tag == _tag) return;
         var changed = Replace(lines);
@@ -59,14 +59,14 @@ internal sealed class PageHistory
     }
 
     /// <summary>Returns the keys that differ. New keys are copied, because a scan's keys share an array with its values.</summary>
-    private List<ChangedKey> Replace(List<KeyListing.Line> lines)
+    private List<ChangedKey> Replace(IReadOnlyList<ScanRecord> lines)
     {
         var (oldKeys, oldRevisions, old) = (_keys, _revisions, 0);
         (_keys, _revisions) = (new ReadOnlyMemory<byte>[lines.Count], new WireRevision[lines.Count]);
         var changed = new List<ChangedKey>();
         for (var at = 0; at < lines.Count; at++)
         {
-            var record = lines[at].Record;
+            var record = lines[at];
             while (old < oldKeys.Length && KeyComparer.Instance.Compare(oldKeys[old], record.Key) < 0)
                 changed.Add(new ChangedKey(oldKeys[old++], WasPresent: true));
             var wasPresent = old < oldKeys.Length && oldKeys[old].Span.SequenceEqual(record.Key.Span);

@@ -3,48 +3,43 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Api.Routes;
 
-/// <summary>Reads one page of a listing. Its parameters are those of <see cref="KeyListing"/>.</summary>
-internal sealed class PageQuery(ScanRequest first, byte[] delimiter, string? part) : ISharedQuery
+/// <summary>Reads one page of a listing.</summary>
+/// <param name="scan">It has a <see cref="ScanRequest.Listing"/>.</param>
+internal sealed class PageQuery(ScanRequest scan) : ISharedQuery
 {
     private PageHistory? _history;
 
     public QueryId Id => new(
-        first.Prefix.ToArray(), IsKey: false,
-        $"{first.LimitRecords} {first.KeysOnly} {Convert.ToBase64String(first.Start.Span)} "
-            + $"{Convert.ToBase64String(delimiter)} {part is null} {part}");
+        scan.Prefix.ToArray(), IsKey: false,
+        $"{scan.LimitRecords} {scan.KeysOnly} {Convert.ToBase64String(scan.Start.Span)} "
+            + $"{Convert.ToBase64String(scan.Listing!.Delimiter.Span)} {Convert.ToBase64String(scan.Listing.Part.Span)}");
 
     public long RetainedBytes => _history?.Bytes ?? 0;
 
     /// <summary>Reads for one request.</summary>
     public async ValueTask<Reading> ReadAsync(NodeCalls calls, ReadConsistency consistency)
     {
-        var listing = await ListAsync(calls, consistency, onProgress: null);
+        var listing = await ListAsync(calls, consistency);
         return new PageResponses(calls, listing, listing.Hash(), history: null).Reading;
     }
 
-    public async ValueTask<Reading> ReadAsync(NodeCalls calls, Action onProgress)
+    public async ValueTask<Reading> ReadAsync(NodeCalls calls)
     {
-        var listing = await ListAsync(calls, ReadConsistency.Quorum, onProgress);
-        await calls.LeaveLoopForAsync(listing.Lines.Sum(line => line.Record.Key.Length + PageHistory.KeyOverhead));
+        var listing = await ListAsync(calls, ReadConsistency.Quorum);
+        await calls.LeaveLoopForAsync(listing.Lines.Sum(line => line.Key.Length + PageHistory.KeyOverhead));
         var tag = listing.Hash();
 
         // A key may leave a page with a cursor without being deleted, and a common prefix is no key.
-        if (listing.Next is not null || delimiter.Length > 0) Forget();
+        if (listing.Next is not null || !scan.Listing!.Delimiter.IsEmpty) Forget();
         else (_history ??= new PageHistory()).Add(tag, listing.Lines);
         return new PageResponses(calls, listing, tag, _history).Reading;
     }
 
     public void Forget() => _history = null;
 
-    private async ValueTask<KeyListing> ListAsync(NodeCalls calls, ReadConsistency consistency, Action? onProgress)
+    private async ValueTask<KeyListing> ListAsync(NodeCalls calls, ReadConsistency consistency)
     {
-        var listing = new KeyListing(first with { Consistency = consistency }, delimiter, part);
-        while (listing.NextScan is { } scan)
-        {
-            listing.Add(scan, await calls.ScanAsync(scan));
-            onProgress?.Invoke();
-        }
-
-        return listing;
+        var request = scan with { Consistency = consistency };
+        return new KeyListing(request, await calls.ScanAsync(request));
     }
 }

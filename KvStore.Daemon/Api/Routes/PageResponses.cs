@@ -16,10 +16,10 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
     private Dictionary<string, Task<HttpResponse>>? _byBase;
     private Task<HttpResponse>? _whole;
 
-    public Reading Reading => new(tag, listing.Lines.Min(line => line.Record.ExpiresAtMs), request => new(For(request)));
+    public Reading Reading => new(tag, listing.Lines.Min(line => line.ExpiresAtMs), request => new(For(request)));
 
     private Task<HttpResponse> Whole =>
-        _whole ??= RenderAsync([.. listing.Lines.Select((line, at) => new PageChange(line.Record.Key, at))], baseTag: null);
+        _whole ??= RenderAsync([.. listing.Lines.Select((line, at) => new PageChange(line.Key, at))], baseTag: null);
 
     private Task<HttpResponse> For(ApiRequest request)
     {
@@ -32,7 +32,7 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
     {
         await calls.ReserveJsonAsync(changes.SelectMany(FieldsOf), LineBytes * changes.Count, copies: 2);
         var body = new ArrayBufferWriter<byte>(1 + (LineBytes * changes.Count));
-        var cursor = listing.Next is { } next ? ListRoute.CursorOf(listing.First.Prefix.Span, next) : null;
+        var cursor = listing.Next is { } next ? ListRoute.CursorOf(listing.Scan.Prefix.Span, next) : null;
         foreach (var change in changes)
         {
             using var document = change.Line is { } at ? DocumentOf(at, cursor) : DeletedDocument.Json(change.Key.Span);
@@ -44,19 +44,19 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
             Headers =
             [
                 EntityTag.Header(tag), ("Kvd-Cursor", cursor is null ? null : Base64Url.EncodeToString(cursor)),
-                ("Kvd-Achieved", listing.Achieved.Name()), ("Kvd-Delta-Of", baseTag),
+                ("Kvd-Achieved", listing.Page.Achieved.Name()), ("Kvd-Delta-Of", baseTag),
             ],
         };
     }
 
     private ReadOnlyMemory<byte>[] FieldsOf(PageChange change) =>
-        change.Line is { } at && listing.Lines[at] is { IsFolded: false } line ? [change.Key, line.Record.Value] : [change.Key];
+        change.Line is { } at ? [change.Key, listing.Lines[at].Value] : [change.Key];
 
     private DocumentWriter DocumentOf(int at, byte[]? cursor)
     {
         var (line, isLast) = (listing.Lines[at], at == listing.Lines.Count - 1);
-        if (line.IsFolded) return PrefixDocument.Json(line.CommonPrefix.Span);
-        var page = isLast ? line.Page with { More = cursor is not null, Cursor = cursor } : line.Page;
-        return ScanDocument.Json(line.Record, page, listing.First.Consistency, !listing.First.KeysOnly, isLast);
+        if (listing.CommonPrefixOf(line) is { IsEmpty: false } common) return PrefixDocument.Json(common);
+        var page = isLast ? listing.Page with { More = cursor is not null, Cursor = cursor } : listing.Page;
+        return ScanDocument.Json(line, page, listing.Scan.Consistency, !listing.Scan.KeysOnly, isLast);
     }
 }

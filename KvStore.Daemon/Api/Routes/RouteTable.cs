@@ -16,7 +16,7 @@ internal static class RouteTable
         GetRoute.Route, WriteRoutes.Put, WriteRoutes.Delete, ListRoute.Route, GetManyRoute.Route, WriteRoutes.Add, BatchRoute.Route,
         LeaseRoutes.List, LeaseRoutes.Grant, LeaseRoutes.Renew, LeaseRoutes.Revoke, LockRoutes.Acquire, LockRoutes.Renew, LockRoutes.Release,
         HistoryRoutes.Get, HistoryRoutes.List, UndoRoutes.Commands, UndoRoutes.Plan, UsageRoutes.Sizes, UsageRoutes.Activity,
-        ServicesRoute.Route,
+        ServicesRoute.Route, ChangesRoute.Route,
         new("GET", "/v1/whoami", "whoami", "Says what the caller's token allows.", WhoAmI)
         {
             Successes = [new(200, "the caller", (Success.Json, [CallerDocument.Schema]))],

@@ -27,8 +27,7 @@ internal interface ISharedQuery
     long RetainedBytes { get; }
 
     /// <summary>Reads with a quorum.</summary>
-    /// <param name="onProgress">Is called after each of several calls.</param>
-    ValueTask<Reading> ReadAsync(NodeCalls calls, Action onProgress);
+    ValueTask<Reading> ReadAsync(NodeCalls calls);
 
     /// <summary>Drops what it keeps between two reads.</summary>
     void Forget();

@@ -171,7 +171,7 @@ internal sealed class SharedRead(ApiRequest first, QueryId id, ISharedQuery quer
         var reservation = Reservation = new MemoryReservation(account);
         try
         {
-            var reading = await query.ReadAsync(CallsWith(_waits.ReadTimeoutMs), OnProgress);
+            var reading = await query.ReadAsync(CallsWith(_waits.ReadTimeoutMs));
             foreach (var wait in OnRead(reading)) await AnswerAsync(wait, reading);
         }
         catch (Exception failure)
@@ -183,11 +183,6 @@ internal sealed class SharedRead(ApiRequest first, QueryId id, ISharedQuery quer
         Reservation = null;
         reservation.ReleaseAll();
         if (EndRead()) _ = WatchAsync();
-    }
-
-    private void OnProgress()
-    {
-        lock (_gate) _waits.OnProgress(_node.NowMs);
     }
 
     private List<WaitingRequest> OnRead(in Reading reading)

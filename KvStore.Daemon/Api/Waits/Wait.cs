@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Api.Waits;
 
 /// <summary>A request that waits for another ETag. Times are in milliseconds of a monotonic clock.</summary>
 /// <param name="knownTags">Those of its If-None-Match.</param>
-/// <param name="timeoutMs">How long it waits for a read that makes no progress.</param>
+/// <param name="timeoutMs">How long it waits for a read.</param>
 internal class Wait(string[] knownTags, long arrivedMs, long waitMs, long timeoutMs)
 {
     private const long MaxSlackMs = 256;

@@ -48,15 +48,15 @@ internal sealed class WaitSet<TWait>
     /// <summary>No wait needs <see cref="Tick"/> before this time.</summary>
     private long _tickAtMs = Never;
 
-    /// <summary>When the running read began, and when it last made progress. Null if none runs.</summary>
-    private (long BegunMs, long ProgressMs)? _running;
+    /// <summary>When the running read began. Null if none runs.</summary>
+    private long? _running;
 
     public int Count => _waits.Count;
 
     /// <summary>The ETag of the last reading.</summary>
     public string? Tag { get; private set; }
 
-    /// <summary>The timeout for each step of the running or next read.</summary>
+    /// <summary>The timeout of the running or next read.</summary>
     public long ReadTimeoutMs { get; private set; } = DefaultTimeoutMs;
 
     /// <summary>When to call <see cref="Tick"/>.</summary>
@@ -86,19 +86,16 @@ internal sealed class WaitSet<TWait>
     public void BeginRead(long nowMs)
     {
         _begunReads++;
-        (_running, _readAtMs) = ((nowMs, nowMs), Never);
+        (_running, _readAtMs) = (nowMs, Never);
         Reschedule();
     }
-
-    /// <summary>One of the scans of the running read has ended.</summary>
-    public void OnProgress(long nowMs) => _running = (_running!.Value.BegunMs, nowMs);
 
     /// <summary>Returns the waits that a reading answers: with its records, or with 304 if they know its ETag.</summary>
     /// <param name="expiresAtMs">When the first of its records expires.</param>
     public List<TWait> OnRead(string tag, long? expiresAtMs, long nowMs)
     {
         if (tag != Tag) _signals = 0;
-        var pauseMs = Math.Min(LongestPauseMs, PauseFactor * (nowMs - _running!.Value.BegunMs + 1));
+        var pauseMs = Math.Min(LongestPauseMs, PauseFactor * (nowMs - _running!.Value + 1));
         _pauseEndsMs = _signals < SignalsBeforePause ? nowMs : nowMs + pauseMs;
         _readAtMs = Math.Min(Math.Max(_readAtMs, _pauseEndsMs), expiresAtMs ?? Never);
         (Tag, _lastGoodRead, _running, ReadTimeoutMs) = (tag, _begunReads, null, DefaultTimeoutMs);
@@ -138,7 +135,7 @@ internal sealed class WaitSet<TWait>
 
     /// <summary>During a read, only its timeout ends a wait. The end of the read decides the rest.</summary>
     private long TickOf(TWait wait) =>
-        _running is { } read ? Math.Max(read.ProgressMs, wait.ArrivedMs) + wait.TimeoutMs + GraceMs : wait.DueMs;
+        _running is { } begunMs ? Math.Max(begunMs, wait.ArrivedMs) + wait.TimeoutMs + GraceMs : wait.DueMs;
 
     private List<TWait> Take(Func<TWait, bool> ends)
     {

@@ -27,7 +27,7 @@ internal sealed class PageHistoryTests
                 var (copy, delta) = (new SortedDictionary<byte, ulong>(records), history.Since(earlier).ShouldNotBeNull());
                 foreach (var (key, line) in delta)
                 {
-                    if (line is { } at) copy[key.Span[0]] = listing.Lines[at].Record.Revision.Index;
+                    if (line is { } at) copy[key.Span[0]] = listing.Lines[at].Revision.Index;
                     else copy.Remove(key.Span[0]).ShouldBeTrue();
                 }
 
@@ -54,10 +54,8 @@ internal sealed class PageHistoryTests
 
     private static KeyListing ListingOf(SortedDictionary<byte, ulong> page)
     {
-        var listing = new KeyListing(new ScanRequest { LimitRecords = 1_000 }, []);
         var records = page.Select(record =>
             new ScanRecord(new[] { record.Key }, default, new WireRevision(1, record.Value, 1, 1), null));
-        listing.Add(listing.First, new ScanPage { Records = [.. records], Achieved = ReadConsistency.Quorum });
-        return listing;
+        return new KeyListing(new ScanRequest { Listing = new() }, new ScanPage { Records = [.. records] });
     }
 }

@@ -49,17 +49,15 @@ internal sealed class WaitSetTests
     }
 
     [Test]
-    public void Each_wait_has_its_own_timeout_for_each_scan()
+    public void Each_wait_has_its_own_timeout()
     {
         var set = new WaitSet<Wait>();
         Wait[] waits = [WaitAt(0, timeoutMs: 1_000), WaitAt(0), WaitAt(0, timeoutMs: 30_000)];
         Array.ForEach(waits, set.Add);
         set.BeginRead(0);
-        set.OnProgress(900);
 
         set.ReadTimeoutMs.ShouldBe(5_000);
-        set.Tick(set.TickAtMs).TimedOut.ShouldBeEmpty();
-        set.TickAtMs.ShouldBe(1_900 + WaitSet<Wait>.GraceMs);
+        set.TickAtMs.ShouldBe(1_000 + WaitSet<Wait>.GraceMs);
         set.Tick(set.TickAtMs).TimedOut.ShouldBe([waits[0]]);
         set.OnReadFailed(5_900).ShouldBe([waits[1]]);
         (set.ReadAtMs, set.ReadTimeoutMs).ShouldBe((5_900, 30_000));

@@ -95,6 +95,25 @@ internal sealed class ApiWaitTests
     }
 
     [Test]
+    public async Task A_position_gives_the_same_changes_at_every_node_and_fits_no_other_prefix()
+    {
+        const string Changes = "POST /v1/changes?prefix=changes/";
+        (await _api.SendAsync("PUT /v1/keys/changes/a", "1")).Expect(200);
+        var position = (await _api.SendAsync(Changes)).Expect(200)["position"];
+        (await _api.SendAsync("DELETE /v1/keys/changes/a")).Expect(200);
+        foreach (var port in _cluster.ApiPorts)
+        {
+            using var other = new ApiClient($"http://127.0.0.1:{port}");
+            await Eventually.HoldsAsync(async () => (await other.SendAsync(Changes, $"{position}\n")).Expect(200).Text
+                .Contains("\"reset\":false,\"changes\":[{\"key\":{\"utf8\":\"changes/a\"},\"value\":null"));
+        }
+
+        (await _api.SendAsync($"{Changes}b", position)).Expect(400).Text.ShouldContain("an empty body");
+        foreach (var wrong in (string[])["?", position[..8], position[..^4], $"A{position}"])
+            (await _api.SendAsync(Changes, wrong)).Expect(400).Text.ShouldContain("\"outcome\":null");
+    }
+
+    [Test]
     public async Task A_lease_takes_its_records_with_it()
     {
         var lease = (await _api.SendAsync("POST /v1/leases/%7Bweb%7D?ttl=1m")).Expect(200)["lease"];

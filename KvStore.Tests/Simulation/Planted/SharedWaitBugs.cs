@@ -1,8 +1,9 @@
 using KvStore.Tests.Daemon.Api;
+using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Simulation.Planted;
 
-/// <summary>Mistakes in the reads that HTTP waits share.</summary>
+/// <summary>Mistakes in the reads that HTTP waits share, and in the copies that clients build from changes.</summary>
 internal static class SharedWaitBugs
 {
     private const string NotOlder = "an answer comes from a read that began after its request";
@@ -18,6 +19,11 @@ internal static class SharedWaitBugs
         Told("wait-reads-before-watch", NotAsleep, "_isWatching = true;", "if (!_isWatching) { _isWatching = true; return; }"),
         Told("wait-drops-signal", NotAsleep, "_signals++;", "if (_running is not null) return;"),
         Told("wait-ignores-expiry", NotAsleep, "expiresAtMs ?? Never", "Never"),
+        new("copy-shown-within-listing", "a copy has whole batches", new PlantedEdit(
+            "KvStore.Protocol/Watching/ChangesRound.cs", "{ Feed: not 0, IsListing: false }", "{ Feed: not 0 }"))
+        {
+            Story = nameof(WholeBatchSeedsTests.No_page_and_no_copy_shows_half_a_batch),
+        },
     ];
 
     private static PlantedBug Told(string name, string breaks, string right, string wrong) =>

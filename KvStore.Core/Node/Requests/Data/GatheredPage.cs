@@ -24,6 +24,9 @@ internal sealed class GatheredPage : ScatterGather
     /// <summary>Few records are larger. Of those the nodes read none in advance, because most would not be in the page.</summary>
     private const long LikelyRecordBytes = 1 << 20;
 
+    /// <summary>How often a listing is read at most. Each reading can pass 200,000 further deleted records.</summary>
+    private const int MaxReadings = 16;
+
     private static readonly Comparer<ReadOnlyMemory<byte>> s_byBytes = Comparer<ReadOnlyMemory<byte>>.Create((a, b) => a.Span.SequenceCompareTo(b.Span));
 
     private readonly ScanRequest _scan;
@@ -42,6 +45,12 @@ internal sealed class GatheredPage : ScatterGather
     private ReadOnlyMemory<byte>? _end;
     private ErrorReply? _error;
 
+    /// <summary>How often a listing was read and found too short, and where it has ended the last time.</summary>
+    private (int Count, ReadOnlyMemory<byte> Cut) _short;
+
+    /// <summary>Whether a node has refused the listing. It has gone back to an older release, as the topology says later.</summary>
+    private bool _hasOldNode;
+
     private GatheredPage(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range)
         : base(coordinator, context)
     {
@@ -50,6 +59,10 @@ internal sealed class GatheredPage : ScatterGather
         _startedNs = coordinator.ThisNode.NowNs;
         _only = KeyPartition.TagOf(scan.Prefix.Span).Length < scan.Prefix.Length ? ThisNode.Topology.PartitionOf(scan.Prefix.Span) : null;
     }
+
+    private bool IsSearch => _scan.Listing is { Part.IsEmpty: false };
+
+    private uint LikelyBytes => (uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes);
 
     public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range) =>
         new GatheredPage(coordinator, context, scan, range).Begin();
@@ -95,20 +108,24 @@ internal sealed class GatheredPage : ScatterGather
         Expect(shares.Count);
         using var rental = SpareBuffers.Rent(out var body);
         var position = 0;
+        var listing = ThisNode.Topology.Level.Trial >= FeatureLevel.Listings && !_hasOldNode ? _scan.Listing : null;
+        (uint Records, uint Bytes) limit = _end is not null ? (1, Limits.ReplyBytes)
+            : listing is null && _scan.Listing is { ListsAll: false } ? (Limits.ScanRecords, _scan.LimitBytes)
+            : _short.Count > 0 || IsSearch ? (_scan.LimitRecords, _scan.LimitBytes)
+            : (ShareOf(_scan.LimitRecords, MinRecords, shares.Count), ShareOf(LikelyBytes, MinBytes, shares.Count));
         foreach (var (node, partitions) in shares)
         {
             body.Clear();
             (_scan with
             {
                 Consistency = _consistency,
-                Prefix = default,
+                Prefix = listing is null ? default : _scan.Prefix,
                 Start = _range.Start,
                 End = _range.End,
                 Cursor = partitions.Bits,
-                LimitRecords = _end is null ? ShareOf(_scan.LimitRecords, MinRecords, shares.Count) : 1,
-                LimitBytes = _end is null
-                    ? ShareOf((uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes), MinBytes, shares.Count)
-                    : Limits.ReplyBytes,
+                LimitRecords = limit.Records,
+                LimitBytes = limit.Bytes,
+                Listing = listing,
             }).Encode(body);
             Coordinator.Route(new RequestToNode(
                 Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency != ReadConsistency.Quorum));
@@ -123,7 +140,9 @@ internal sealed class GatheredPage : ScatterGather
     protected override void End()
     {
         ForgetAnswers();
-        var isTransient = IsTransient(_error);
+        var isNewlyOld = _error?.Code == KvError.InvalidRequest && _scan.Listing is not null && !_hasOldNode;
+        _hasOldNode |= isNewlyOld;
+        var isTransient = isNewlyOld || IsTransient(_error);
 
         // A client that gets 'stopping' retries on another node.
         var error = isTransient && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;
@@ -139,6 +158,13 @@ internal sealed class GatheredPage : ScatterGather
             ScanPage[] shares = [.. _earlier, .. _shares.Select(share => share!)];
             var cut = shares.Where(share => share.More).MinBy(share => share.Cursor, s_byBytes);
             var page = Merge(shares, cut is null ? _end : cut.Cursor);
+            if (cut is not null && IsWorthAnotherReading(page, cut.Cursor))
+            {
+                _short = (_short.Count + 1, cut.Cursor);
+                Begin();
+                return;
+            }
+
             if (page.Records.Count == 0 && cut is { IsTooLarge: true })
             {
                 ReadAlone(cut.Cursor, shares);
@@ -153,6 +179,17 @@ internal sealed class GatheredPage : ScatterGather
 
         Coordinator.ObserveRead(Context, RequestKind.Scan, _startedNs, _scan.Consistency == ReadConsistency.Quorum, error?.Code ?? KvError.None);
     }
+
+    /// <summary>
+    /// A listing is read again from its start, because its rest would be of another moment. Each node may then fill the
+    /// whole page, and skips the deleted records that it has passed before.
+    /// </summary>
+    private bool IsWorthAnotherReading(ScanPage page, ReadOnlyMemory<byte> cut) =>
+        _scan.Listing is not null && !IsSearch && _end is null && _short.Count + 1 < MaxReadings
+        && page.Records.Count < _scan.LimitRecords
+        && page.Records.Sum(record => (long)record.Key.Length + record.Value.Length) < _scan.LimitBytes / 5 * 4
+        && s_byBytes.Compare(cut, _short.Cut) > 0
+        && ThisNode.NowNs - _startedNs < (Context.DeadlineNs - _startedNs) / 3;
 
     /// <summary>Whether an error is transient.</summary>
     private bool IsTransient(ErrorReply? error) => error?.Code switch
@@ -206,12 +243,16 @@ internal sealed class GatheredPage : ScatterGather
     {
         var records = shares.SelectMany(share => share.Records).ToList();
         records.Sort((a, b) => s_byBytes.Compare(a.Key, b.Key));
+        if (end is { } cut) records.RemoveAll(record => s_byBytes.Compare(record.Key, cut) > 0);
+
+        // The record at which a share has stopped may not have been read.
+        if (end is not null && records is [.., var last]) end = last.Key;
+        if (_scan.Listing is { } filter) records = filter.Select(records, _scan.Prefix.Length);
         long bytes = 0;
         var count = 0;
         foreach (var record in records)
         {
             bytes += record.Key.Length + record.Value.Length;
-            if (end is { } last && s_byBytes.Compare(record.Key, last) > 0) break;
             if (count > 0 && (count >= _scan.LimitRecords || bytes > _scan.LimitBytes))
             {
                 end = records[count - 1].Key;
@@ -229,7 +270,7 @@ internal sealed class GatheredPage : ScatterGather
             Detached = shares.Any(share => share.Detached),
             StalenessMs = shares.Any(share => share.StalenessMs is null) ? null : shares.Max(share => share.StalenessMs),
             Served = [.. shares.SelectMany(share => share.Served).DistinctBy(server => server.Node)],
-            Cursor = end is { } key ? ScanCursor.After(_scan, count > 0 ? records[count - 1].Key.Span : key.Span) : default(ReadOnlyMemory<byte>),
+            Cursor = end is { } key ? ScanCursor.After(_scan, key.Span) : default(ReadOnlyMemory<byte>),
         };
     }
 }

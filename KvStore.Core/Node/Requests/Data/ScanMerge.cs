@@ -5,6 +5,9 @@ namespace KvStore.Core.Node.Requests.Data;
 /// <summary>Merges scans of different partitions, whose keys are disjoint, in key order: a binary heap of their current keys.</summary>
 internal sealed class ScanMerge : IDisposable
 {
+    /// <summary>So many steps cost about as much as a seek.</summary>
+    private const int StepsBeforeSeek = 8;
+
     private readonly List<PartitionScan> _all = [];
     private readonly List<PartitionScan> _heap = [];
     private bool _started;
@@ -43,19 +46,50 @@ internal sealed class ScanMerge : IDisposable
             return true;
         }
 
-        if (!_heap[0].MoveNext())
+        Settle(_heap[0].MoveNext());
+        return _heap.Count > 0;
+    }
+
+    /// <summary>Lets the next move go to the first key without a prefix, which the present key has.</summary>
+    /// <param name="end">That of the scans.</param>
+    /// <returns>How many steps it has taken, and whether it had to seek.</returns>
+    public (int Steps, bool HasSought) Skip(byte[] prefix, ReadOnlySpan<byte> end)
+    {
+        var (next, steps, hasSought) = (ScanRange.SuccessorOf(prefix), 0, false);
+        var isLast = next is [] || (!end.IsEmpty && end.SequenceCompareTo(next) <= 0);
+        if (isLast) _heap.Clear();
+        while (_heap is [var first, ..] && first.Key.StartsWith(prefix))
+        {
+            var hasRecord = true;
+            for (var left = StepsBeforeSeek; hasRecord && first.Key.StartsWith(prefix); left--, steps++)
+            {
+                if (left == 0) first.Restart(next, end);
+                hasSought |= left == 0;
+                hasRecord = first.MoveNext();
+            }
+
+            Settle(hasRecord);
+        }
+
+        _started = false;
+        return (steps, hasSought);
+    }
+
+    public void Dispose()
+    {
+        foreach (var scan in _all) scan.Dispose();
+    }
+
+    /// <summary>The first scan has moved.</summary>
+    private void Settle(bool hasRecord)
+    {
+        if (!hasRecord)
         {
             _heap[0] = _heap[^1];
             _heap.RemoveAt(_heap.Count - 1);
         }
 
         SiftDown();
-        return _heap.Count > 0;
-    }
-
-    public void Dispose()
-    {
-        foreach (var scan in _all) scan.Dispose();
     }
 
     private void SiftDown()

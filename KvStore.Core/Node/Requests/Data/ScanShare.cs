@@ -20,6 +20,12 @@ internal sealed class ScanShare : IBarrierCompletion
     /// </summary>
     private const int MaxVisitedRecords = Limits.ScanRecords;
 
+    /// <summary>The same for a listing. Its caller cannot continue at the same moment.</summary>
+    private const int MaxListedRecords = 200_000;
+
+    /// <summary>How many common prefixes a listing may pass by seeks.</summary>
+    private const int MaxSoughtPrefixes = 256;
+
     /// <summary>Few pages are larger. If the client has less memory left, nothing is read.</summary>
     private const int LikelyPageBytes = 1 << 20;
 
@@ -182,27 +188,47 @@ internal sealed class ScanShare : IBarrierCompletion
 
     private PageEnd AppendRecords(ref WireWriter writer, ScanMerge merge)
     {
-        var records = 0;
-        long bytes = 0;
-        for (var looks = 1; merge.MoveNext(); looks++)
+        var (filter, records, bytes, sought) = (_scan.Listing, 0, 0L, 0);
+        var looksLeft = filter is null ? MaxVisitedRecords : MaxListedRecords;
+
+        // On a slow disk, a short listing is better than none.
+        var lateNs = (_coordinator.ThisNode.NowNs / 2) + (_context.DeadlineNs / 2);
+        while (merge.MoveNext())
         {
             var info = merge.Info;
-            if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime)))
+            if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime))
+                && filter?.Admits(merge.Key, _scan.Prefix.Length) != false)
             {
-                // A value that may not be in the page is not read. The first key is not counted, so that the largest value fits into the largest page.
-                var valueBytes = _scan.KeysOnly ? 0 : merge.ValueBytes;
-                if (bytes + valueBytes > _scan.LimitBytes) return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
+                var common = filter is null ? default : filter.CommonPrefixOf(merge.Key, _scan.Prefix.Length);
+                var omitsValue = _scan.KeysOnly || !common.IsEmpty;
+
+                // A value that may not be in the page is not read. The first key is not counted, so that the largest
+                // value fits into the largest page.
+                var valueBytes = omitsValue ? 0 : merge.ValueBytes;
+                if (bytes + valueBytes > _scan.LimitBytes)
+                    return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
                 if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
-                ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(),
+                ScanReply.AppendRecord(ref writer, merge.Key, omitsValue ? default : merge.Value, info.Revision.ToWire(),
                     info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs, info.Lease);
                 bytes += merge.Key.Length + valueBytes;
                 records++;
+                if (!common.IsEmpty && !IsOver())
+                {
+                    var (steps, hasSought) = merge.Skip(common.ToArray(), _scan.End.Span);
+                    if (hasSought) sought++;
+                    else looksLeft -= steps;
+                    continue;
+                }
             }
 
-            if (looks == MaxVisitedRecords) return new PageEnd(More: true, merge.Key.ToArray());
+            looksLeft--;
+            if (IsOver()) return new PageEnd(More: true, merge.Key.ToArray());
         }
 
         return new PageEnd(More: false, []);
+
+        bool IsOver() => looksLeft <= 0 || sought == MaxSoughtPrefixes
+            || (filter is not null && _coordinator.ThisNode.NowNs >= lateNs);
     }
 
     private ScanPage Summary(in PageEnd end)

@@ -127,6 +127,7 @@ public sealed class DocumentTests
             "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n-----BEGIN CERTIFICATE-----\nBAUG\n-----END CERTIFICATE-----\n"),
         ["whoami"] = () => CallerDocument.Json(
             "n1", isSecured: true, new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()] }),
+        ["changes"] = () => new ChangesDocument(Samples.Round(), "AQAUAAAA").Json(),
         ["deleted"] = () => DeletedDocument.Json("shop/orders/1"u8),
         ["prefix"] = () => PrefixDocument.Json("shop/orders/"u8),
         ["key"] = () => KeyRotationDocument.Json(isChanging: true),

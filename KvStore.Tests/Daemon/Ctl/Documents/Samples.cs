@@ -3,6 +3,7 @@ using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Watching;
 
 namespace KvStore.Tests.Daemon.Ctl.Documents;
 
@@ -16,6 +17,17 @@ internal static class Samples
     public static WireRevision Revision => new(7, 318, ((ulong)WallMs << 16) | 2, 1);
 
     public static byte[] Key => "user/42"u8.ToArray();
+
+    public static ChangesRound Round()
+    {
+        var round = new ChangesRound("user/"u8.ToArray(), partitions: 1, positions: null);
+        KeyChange put = new(ChangeKind.Put, new(Key, "v"u8.ToArray(), Revision, WallMs + 5_000));
+        KeyChange delete = new(ChangeKind.Delete, new(Key, default, Revision, null));
+        PartitionChanges news =
+            new() { Position = new(0, 1, 318), BeginsListing = true, TimeMs = WallMs, Changes = [put, delete] };
+        round.OnReply(round.TakePolls()[0], new() { Node = 1, TimeMs = WallMs, Partitions = [news] });
+        return round;
+    }
 
     public static WriteResult StrongWrite => new()
     {
