@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -29,5 +30,42 @@ internal sealed class NearestReadTests
             read.Found.ShouldBe(node == primary);
             if (!read.Found) read.StalenessMs!.Value.ShouldBeInRange((ulong)(cluster.World.NowNs - acknowledgedNs) / 1_000_000, 1_000ul);
         }
+    }
+
+    /// <summary>
+    /// A node without a replica learns of a move from the primary's reports, which are up to a second old. Until then,
+    /// it knows only the topology, which names the new replica before that has any data.
+    /// </summary>
+    [Test]
+    public void Avoid_a_new_replica_before_its_move_is_reported([Values(FrameType.Scan, FrameType.Get)] FrameType type)
+    {
+        using var cluster = new SimCluster(1, nodes: 5).Led(3 * Second);
+        cluster.Await(cluster.Put(1, Key, "value")).Type.ShouldBe(FrameType.WriteReply);
+        var partition = cluster.PartitionOf(Key);
+        var holders = cluster.WantedOf(partition).Select(node => (int)node.Value).ToList();
+        var others = Enumerable.Range(1, 5).Except(holders).ToList();
+        var (newcomer, bystander) = (others[0], others[1]);
+        cluster.Network.IsLost = (_, to, frame) => to.Value == bystander && frame == PeerFrame.Status;
+        cluster.Want(partition, newcomer, holders[0], holders[1]);
+        for (var reads = 0; !cluster.IsSettled(partition); reads++)
+        {
+            reads.ShouldBeLessThan(3_000, cluster.Told);
+            ReadAtOnce(cluster, bystander, type).ShouldBe("value"u8.ToArray());
+            cluster.World.RunFor(Second / 100);
+        }
+    }
+
+    /// <summary>The timeout leaves no time to wait for the next step of a move.</summary>
+    private static byte[] ReadAtOnce(SimCluster cluster, int node, FrameType type)
+    {
+        var reply = cluster.Await(cluster.Send(node, type, body =>
+        {
+            if (type == FrameType.Get) GetRequest.Encode(body, ReadConsistency.Nearest, Encoding.UTF8.GetBytes(Key));
+            else new ScanRequest { Consistency = ReadConsistency.Nearest }.Encode(body);
+        }, timeoutMs: 50));
+        reply.Error.ShouldBeNull();
+        return type == FrameType.Get
+            ? GetReply.DecodeSingle(reply.Body).Value.ToArray()
+            : ScanReply.Decode(reply.Body).Records.Single().Value.ToArray();
     }
 }

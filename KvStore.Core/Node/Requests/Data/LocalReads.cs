@@ -245,9 +245,16 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     }
 
     /// <summary>Returns a live node with a replica of the partition, preferably one with recent heartbeats.</summary>
+    /// <remarks>
+    /// The leader comes before the other nodes, because only its claim proves that it has the data. The voters are
+    /// known from reports, which are up to a second old. Before a move is reported, they are taken from the topology,
+    /// and so include a new replica that is still empty. It would refuse each retry until the next report.
+    /// </remarks>
     public NodeId NearestHolder(PartitionId partition)
     {
         if (Holds(partition)) return context.Self;
+        var leader = heartbeats.LeaderHint(partition);
+        if (leader != context.Self && heartbeats.IsAlive(leader) && !heartbeats.IsSilent(leader)) return leader;
         var silent = default(NodeId);
         foreach (var node in VotersOf(partition))
         {
