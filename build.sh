@@ -225,8 +225,14 @@ format() {
 
 lint_clients() {
   need_client_linters
-  mypy --strict --python-version 3.9 --cache-dir /dev/null packaging/clients/kvd.py
-  flake8 --max-line-length 120 packaging/clients/kvd.py KvStore.Tests/{Processes/Clients,Qualification,Chaos}
+  need_client_bundlers
+  # Users check the generated file with their own code.
+  packaging/bundle-clients.sh out/clients/single
+  local sources
+  for sources in packaging/clients/kvd out/clients/single/kvd.py packaging/bundle-python.py; do
+    mypy --strict --python-version 3.9 --cache-dir /dev/null "$sources"
+  done
+  flake8 --max-line-length 120 packaging KvStore.Tests/{Processes/Clients,Qualification,Chaos}
   tsc --project packaging/clients
   say "mypy, flake8 and tsc passed the clients"
 }
@@ -260,7 +266,9 @@ package() {
   need_sdk
   packaging/build-nuget.sh out/nuget
   need_python_module hatchling
+  need_client_bundlers
   packaging/build-clients.sh out/clients
+  packaging/bundle-clients.sh out/clients/single
   say "built KvStore.Client and KvStore.Client.Hosting in out/nuget, and kvd-client for pip and npm in out/clients"
   if [[ $* == --client ]]; then return; fi
   need_package_tools
@@ -293,6 +301,7 @@ release() {
   need lintian --no-install-recommends lintian
   need_rpm_tools
   need_python_module hatchling
+  need_client_bundlers
   need_manual_tools
   case $(uname -m) in
     x86_64) need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;;

@@ -61,42 +61,32 @@ need_rpm_tools() {
 # need_python_module MODULE: Debian's package of it, for Debian's Python.
 need_python_module() { /usr/bin/python3 -c "import $1" 2> /dev/null || apt_install --no-install-recommends "python3-$1"; }
 
-# provider_of VIRTUAL: prints PACKAGE=VERSION of a package that provides it, or nothing.
-provider_of() {
-  LC_ALL=C apt-cache showpkg "$1" | awk 'below && !seen++ { print $1 "=" $2 } /^Reverse Provides:/ { below = 1 }'
+# need_from_npm NAME PACKAGE@VERSION...: installs them in out/tools/NAME, and puts their programs first in PATH.
+need_from_npm() {
+  local prefix=$PWD/out/tools/$1
+  shift
+  need node nodejs
+  if [[ $(cat "$prefix/versions" 2> /dev/null) != "$*" ]]; then
+    need npm --no-install-recommends npm
+    say "installing with npm: $*"
+    npm install --loglevel error --no-audit --no-fund --ignore-scripts --save-exact --prefix "$prefix" "$@" >&2 ||
+      fail "npm cannot install $*"
+    echo "$*" > "$prefix/versions"
+  fi
+  PATH=$prefix/node_modules/.bin:$PATH
 }
 
-# out/tools/node-types/node_modules: @types/node, and undici-types, which it imports. Debian has the former in its
-# nodejs. That package is only unpacked, because an installation would replace a Node from another source.
-need_node_types() (
-  target=$PWD/out/tools/node-types
-  [[ ! -d $target/node_modules/@types/node ]] || return 0
-  remedy="npm install --prefix out/tools/node-types @types/node@18"
-  command -v apt-get > /dev/null || fail "please run: $remedy"
-  work=$(mktemp -d) || exit
-  trap 'rm -rf "$work"' EXIT
-  cd "$work" || exit
-  download() {
-    apt-get download -qq "$(provider_of node-types-node)" "$(provider_of node-undici-types)" 2> errors
-  }
-  say "unpacking @types/node from the packages of apt"
-  download || { [[ $(id -u) == 0 ]] && apt-get update -qq && download; } ||
-    fail "apt cannot download @types/node: $(cat errors). Please run 'sudo apt-get update', or: $remedy"
-  for package in ./*.deb; do dpkg-deb --extract "$package" . || exit; done
-  # Debian 12 omits this file. @types/node needs only these exports of it.
-  index=usr/share/nodejs/undici-types/index.d.ts
-  [[ -f $index ]] ||
-    printf 'export %s from "./%s";\n' '*' fetch '*' formdata '{ default as Dispatcher }' dispatcher > "$index"
-  mkdir -p "$target/node_modules/@types" &&
-    cp -RL usr/share/nodejs/undici-types "$target/node_modules" &&
-    cp -RL usr/share/nodejs/@types/node "$target/node_modules/@types"
-)
+# Another version would generate other bytes, and a release must be reproducible.
+need_client_bundlers() {
+  need python3 python3
+  need_from_npm esbuild esbuild@0.28.2
+}
 
+# The host's tsc may not fit these types. Old versions also show that the clients' types need no newer ones.
 need_client_linters() {
   need mypy --no-install-recommends mypy
   need flake8 --no-install-recommends flake8
-  need tsc --no-install-recommends node-typescript
-  need_node_types
+  need_from_npm typescript typescript@4.8.4 @types/node@18.18.14 undici-types@5.26.5
 }
 
 # need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.
@@ -134,7 +124,8 @@ need_slow_test_tools() {
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
   need_or_skip need_current_rclone
-  need_or_skip need_node_types
+  need_client_bundlers
+  need_or_skip need_client_linters
   need_or_skip need_manual_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
@@ -149,7 +140,6 @@ need_slow_test_tools() {
   need_or_skip need gunicorn --no-install-recommends gunicorn
   need_or_skip need npm --no-install-recommends npm
   need_or_skip need lintian --no-install-recommends lintian
-  need_or_skip need_client_linters
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
     need_or_skip apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql

@@ -17,7 +17,7 @@ install -Dm644 -t "$root/usr/lib/systemd/system" "$here"/systemd/*
 install -Dm644 "$here/packaging/kvd.conf" "$root/etc/kvd/kvd.conf"
 install -Dm644 "$here/packaging/needrestart.conf" "$root/etc/needrestart/conf.d/kvd.conf"
 install -Dm644 -t "$share/kvd" "$here"/packaging/monitoring/{alerts.yml,board.json}
-install -Dm644 -t "$share/kvd/clients" "$here"/packaging/clients/kvd.{py,mjs,d.mts}
+"$here/packaging/bundle-clients.sh" "$share/kvd/clients"
 
 # Manuals and completions say what this very program does.
 kvctl() { "$runnable" ctl "$@"; }

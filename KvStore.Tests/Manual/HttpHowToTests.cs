@@ -64,7 +64,7 @@ internal sealed class HttpHowToTests
     public void An_example_writes_reads_scans_and_sees_a_change(string tool, string file, string command, string replaced)
     {
         Require(tool);
-        Run($"cp '{SourceFiles.Root}'/packaging/clients/kvd.* .");
+        ClientFiles.Bundle(_directory);
         var example = tool == "curl" ? _page[file] : ClientExample.WithUrls(file);
         foreach (var via in Enum.GetValues<Via>())
         {

@@ -1,5 +1,6 @@
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Clients;
 using NUnit.Framework;
 using Shouldly;
 
@@ -7,7 +8,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>
 /// Today's clients run each release's programs on a pseudo-terminal. ClientLanguageTests runs the scenarios that all
-/// releases have with pipes.
+/// releases have with pipes, and with the single files.
 /// </summary>
 [NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 [Slow]
@@ -22,8 +23,9 @@ internal sealed class ReleasedProgramTests
     [OneTimeSetUp]
     public void Start()
     {
-        foreach (var tool in (string[])["python3", "node", "tsc"])
+        foreach (var tool in (string[])["python3", "node"])
             if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
+        if (!File.Exists(ClientFiles.Tsc)) Assert.Ignore("'./build.sh test --slow' installs TypeScript");
         _cluster = new KvdCluster(ClusterOptions.Api);
     }
 
@@ -58,7 +60,7 @@ internal sealed class ReleasedProgramTests
         cp -R packaging/clients "$project/node_modules/kvd-client"
         cp '{Release.FileOf(commit, "typed.mts")}' "$project"
         cd "$project"
-        tsc --strict --skipDefaultLibCheck --module nodenext --target es2022 typed.mts
+        '{ClientFiles.Tsc}' --strict --skipDefaultLibCheck --module nodenext --target es2022 typed.mts
         node typed.mjs {commit}/typed/ {Urls}
         """).ShouldBe("passed");
 

@@ -136,8 +136,11 @@ internal sealed class ExternalProgramTests
     [TestCase(Node, "example.mjs", ", ca: readFileSync(\"ca.pem\")")]
     public void An_HTTP_client_reaches_the_nodes_and_nginx(string program, string file, string authority)
     {
-        foreach (var name in (string[])["kvd.py", "kvd.mjs"])
-            Client.Install($"/srv/shop/{name}", File.ReadAllText($"{SourceFiles.Root}/packaging/clients/{name}"));
+        var copies = Directory.CreateTempSubdirectory("kvd-test-");
+        ClientFiles.Bundle(copies.FullName);
+        foreach (var copy in copies.GetFiles())
+            Client.Install($"/srv/shop/{copy.Name}", File.ReadAllText(copy.FullName));
+        copies.Delete(recursive: true);
         var isCurl = file == "example.sh";
         var direct = isCurl
             ? new HowTo("use-the-http-api.md")[file].Replace("wait=30s", "wait=100ms")

@@ -1,4 +1,4 @@
-// The types of kvd.mjs. If you copy that file into a TypeScript project, put this one beside it.
+// The types of kvd.mjs. If you copy the generated kvd.mjs into a TypeScript project, put this file beside it.
 
 export const version: string;
 

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Chaos.Coordination;
 
 /// <summary>A Python or Node process that watches the pairs over HTTP, and contends for a lock. Thread-safe.</summary>
 /// <param name="runtime">"threads", "asyncio" or "node".</param>
-/// <param name="clients">The folder of kvd.py and kvd.mjs.</param>
+/// <param name="clients">The folder packaging/clients of a checkout.</param>
 internal sealed class ScriptClient(string runtime, string clients, SharedLock shared, ChaosJournal journal) : IDisposable
 {
     private static readonly string s_script = Path.Combine(SourceFiles.Root, "KvStore.Tests/Chaos/Coordination/service");

@@ -13,8 +13,12 @@ namespace KvStore.Tests.Processes.Clients;
 internal sealed class ClientLanguageTests
 {
     private const string WalRecords = "kvd_wal_batch_records_sum";
+    private const string Scenarios = "KvStore.Tests/Processes/Clients";
 
     private KvdCluster _cluster = null!;
+
+    /// <summary>It has the layout of the sources, with the single files in the place of the modules.</summary>
+    private string Copies => _cluster.PathOf("copies");
 
     /// <summary>The timeout lets a primary go on taking orders for a moment while its followers are paused.</summary>
     [OneTimeSetUp]
@@ -75,6 +79,15 @@ internal sealed class ClientLanguageTests
     }
 
     [Test]
+    public void A_scenario_passes_with_the_single_file(
+        [Values("python3", "node")] string language,
+        [Values("data", "locks", "leases", "stopping", "mistakes")] string scenario)
+    {
+        using var program = RunCopied(language, scenario, $"copied/{scenario}/{language}/", Scenarios);
+        OutputOf(program);
+    }
+
+    [Test]
     public void Concurrent_and_cancelled_tasks_of_asyncio_leave_no_thread_or_socket()
     {
         using var program = Run("python3", "concurrency", "concurrency/", KvdBinary.FreePort());
@@ -90,12 +103,12 @@ internal sealed class ClientLanguageTests
     }
 
     [Test]
-    public void A_program_for_the_client_of_a_release_passes(
+    public void A_program_for_the_client_of_a_release_passes_with_the_single_file(
         [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
         [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
     {
-        var folder = Path.GetDirectoryName(Release.FileOf(commit, "scenarios"));
-        using var program = Run(language, scenario, $"{commit}/{scenario}/{language}/", KvdBinary.FreePort(), folder);
+        var folder = Path.GetRelativePath(SourceFiles.Root, Path.GetDirectoryName(Release.FileOf(commit, "scenarios"))!);
+        using var program = RunCopied(language, scenario, $"{commit}/{scenario}/{language}/", folder);
         OutputOf(program);
     }
 
@@ -138,15 +151,26 @@ internal sealed class ClientLanguageTests
         KvdCluster.Retry(() => _cluster.Endpoints, "get", key, "--quorum").Out.Trim().ShouldBe("0");
     }
 
-    private BackgroundProcess Run(string language, string scenario, string prefix, int firstPort, string? folder = null)
+    private BackgroundProcess RunCopied(string language, string scenario, string prefix, string folder)
+    {
+        if (!SystemTool.Exists("node")) Assert.Ignore("node is not installed");
+        if (!Directory.Exists(Copies)) ClientFiles.Bundle($"{Copies}/packaging/clients");
+        var copy = Directory.CreateDirectory($"{Copies}/{folder}").FullName;
+        foreach (var file in new DirectoryInfo($"{SourceFiles.Root}/{folder}").GetFiles())
+            if (file.Extension is ".py" or ".mjs") file.CopyTo($"{copy}/{file.Name}", overwrite: true);
+        return Run(language, scenario, prefix, KvdBinary.FreePort(), Copies, folder);
+    }
+
+    private BackgroundProcess Run(
+        string language, string scenario, string prefix, int firstPort, string? root = null, string folder = Scenarios)
     {
         if (!SystemTool.Exists(language)) Assert.Ignore($"{language} is not installed");
-        folder ??= $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients";
-        var file = $"{folder}/scenarios.{(language == "node" ? "mjs" : "py")}";
+        root ??= SourceFiles.Root;
+        var file = $"{root}/{folder}/scenarios.{(language == "node" ? "mjs" : "py")}";
         var urls = _cluster.ApiPorts.Prepend(firstPort).Distinct().Select(port => $"http://127.0.0.1:{port}");
         return new BackgroundProcess(
         [
-            $"PYTHONPATH={SourceFiles.Root}/packaging/clients", "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
+            $"PYTHONPATH={root}/packaging/clients", "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
             language, file, scenario, prefix, .. urls,
         ]);
     }

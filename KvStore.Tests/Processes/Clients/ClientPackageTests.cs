@@ -17,11 +17,9 @@ internal sealed class ClientPackageTests
     private const string Python = "/usr/bin/python3";
 
     private const string Pip = $"{Python} -m pip install --quiet --no-index --no-build-isolation --root-user-action ignore";
-    private const string Tsc = "tsc --strict --module nodenext --target es2022";
 
     private static readonly string s_version = typeof(KvClient).Assembly.GetName().Version!.ToString(3);
     private static readonly string s_here = $"{SourceFiles.Root}/KvStore.Tests/Processes/Clients";
-    private static readonly string s_types = $"{SourceFiles.Root}/out/tools/node-types/node_modules/@types";
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private readonly HowTo _guide = new("use-python-and-node.md");
@@ -37,10 +35,10 @@ internal sealed class ClientPackageTests
     [OneTimeSetUp]
     public void Install()
     {
-        foreach (var tool in (string[])["npm", "tsc", "mypy", "git"])
+        foreach (var tool in (string[])["npm", "mypy", "git"])
             if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
         if (!Directory.Exists("/usr/lib/python3/dist-packages/uvicorn")) Assert.Ignore("'./build.sh test --slow' installs the modules of Python");
-        if (!Directory.Exists(s_types)) Assert.Ignore("'./build.sh test --slow' unpacks @types/node");
+        if (!File.Exists(ClientFiles.Tsc)) Assert.Ignore("'./build.sh test --slow' installs TypeScript");
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         foreach (var file in (string[])["example.py", "example.mjs", "service.py", "service.mts"])
             File.WriteAllText($"{_directory}/{file}", _guide[file]);
@@ -53,9 +51,10 @@ internal sealed class ClientPackageTests
             {{Pip}} --target wheel ./kvd_client-{{s_version}}-py3-none-any.whl
             echo '{}' > package.json
             npm install --offline --no-audit --silent --cache npm-cache ./kvd-client-{{s_version}}.tgz
+            '{{SourceFiles.Root}}/packaging/bundle-clients.sh' single
             cp '{{s_here}}'/{mistyped.mts,operations.py} .
-            ln -s '{{s_types}}' node_modules/@types
-            {{Tsc}} service.mts mistyped.mts
+            ln -s '{{ClientFiles.NodeTypes}}' node_modules/@types
+            '{{ClientFiles.Tsc}}' --strict --module nodenext --target es2022 service.mts mistyped.mts
             git init --quiet repository; mkdir repository/packaging; cp -r '{{SourceFiles.Root}}/packaging/clients' repository/packaging
             git -C repository add .; git -C repository -c user.name=test -c user.email=test@example.com commit --quiet -m clients
             {{Pip}} --target git "git+file://$PWD/repository#subdirectory=packaging/clients"
@@ -81,6 +80,7 @@ internal sealed class ClientPackageTests
 
     [TestCase($"PYTHONPATH=wheel {Python} example.py")]
     [TestCase($"PYTHONPATH=git {Python} example.py")]
+    [TestCase($"PYTHONPATH=single {Python} example.py")]
     [TestCase("node example.mjs")]
     public void The_first_program_runs(string command)
     {
@@ -126,11 +126,48 @@ internal sealed class ClientPackageTests
             const kv = new kvd.Client(readFileSync("shop.token", "utf8"));
             kv.lock("{shop}/common", () => console.log(...Object.keys(kvd).sort()));
             """);
-        Run("""
-            tsc --strict --module node16 --target es2022 common.cts
+        Run($"""
+            '{ClientFiles.Tsc}' --strict --module node16 --target es2022 common.cts
             node $(node -p 'process.features.require_module ? "--no-experimental-require-module" : ""') common.cjs
             """).ShouldBe("Client KvdError KvdRecord version\n");
     }
+
+    /// <summary>Babel takes the whole object for a default import only if it lacks the mark.</summary>
+    [Test]
+    public void The_exports_for_CommonJS_are_a_plain_object() => Run("""
+        node -p 'const kvd = require("./node_modules/kvd-client/kvd.cjs"); kvd.version = 1;
+          [kvd.version, kvd.__esModule, kvd.Client.name, kvd.KvdError.name, kvd.KvdRecord.name].join()'
+        """).ShouldBe("1,,Client,KvdError,KvdRecord\n");
+
+    [Test]
+    public void Pickles_and_tracebacks_name_only_the_module_kvd([Values("wheel", "single")] string form) => Run($"""
+        PYTHONPATH={form} {Python} - <<'END'
+        import kvd, pickle
+        print(*set(getattr(kvd, name).__module__ for name in kvd.__all__ if name != "Operation"))
+        try:
+            kvd.Client(["http://127.0.0.1:1"]).get("")
+        except ValueError as error:
+            for each in error, kvd.Records(k=kvd.Record("k", b"v", "1")):
+                data = pickle.dumps(each, 0)
+                print(b"kvd." in data, repr(pickle.loads(data)) == repr(each))
+        END
+        """).ShouldBe("kvd\nFalse True\nFalse True\n");
+
+    [Test]
+    public void The_single_files_do_not_depend_on_the_place_of_the_sources() => Run($"""
+        mkdir elsewhere; cp -R '{SourceFiles.Root}/packaging' elsewhere; ln -s '{SourceFiles.Root}/out' elsewhere
+        PYTHONHASHSEED=1 elsewhere/packaging/bundle-clients.sh again
+        diff -r -x __pycache__ single again; ls again
+        """).ShouldBe("kvd.d.mts\nkvd.mjs\nkvd.py\n");
+
+    [TestCase("_POLL_SECONDS = 1", "_POLL_SECONDS comes from both")]
+    [TestCase("def socket(): pass", "socket comes from both")]
+    [TestCase("from .errors import KvdError as Failure", "must not rename")]
+    [TestCase("def late(): from .errors import KvdError", "move this import to the top")]
+    public void A_module_that_would_break_the_single_file_is_refused(string code, string message) => Run($"""
+        rm -rf broken; cp -R wheel/kvd broken; printf '"A module."\n%s\n' '{code}' > broken/new.py
+        ! {Python} '{SourceFiles.Root}/packaging/bundle-python.py' broken 2>&1
+        """).ShouldContain(message);
 
     /// <summary>A busy machine only adds time, so the best of a few rounds counts.</summary>
     [Test]

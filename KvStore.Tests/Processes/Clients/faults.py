@@ -242,7 +242,7 @@ def cancellation() -> None:
     for variant in False, True:
         asyncio.run(cancel_before_late_answer(variant))
         # A program that ends gives up after this time, which is too short for a busy machine.
-        with mock.patch("kvd._HURRIED_SECONDS", 10):
+        with mock.patch("kvd.routing._HURRIED_SECONDS", 10), mock.patch("kvd.leases._HURRIED_SECONDS", 10):
             interrupt_blocking(variant)
             asyncio.run(end_loop(variant))
         wait_until_free()

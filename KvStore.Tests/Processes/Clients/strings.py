@@ -210,16 +210,16 @@ def fuzz_certificate() -> None:
     decoy, chance = Key("-set_serial", f"0x{right.public.hex()}"), random.Random(1)
     for key in right, decoy:
         whole = key.certificate
-        assert kvd._public_key(whole) == key.public
+        assert kvd.tls._public_key(whole) == key.public
         loose = [b"\x30\x80" + whole[4:] + b"\0\0", b"\x30\x83\0" + whole[2:], whole + b"\0"]
-        assert not any(map(kvd._public_key, [*loose, *(whole[:end] for end in range(len(whole)))]))
+        assert not any(map(kvd.tls._public_key, [*loose, *(whole[:end] for end in range(len(whole)))]))
         for _ in range(30_000):
             changed = bytearray(whole)
             for _ in range(chance.randint(1, 4)):
                 at, size = chance.randrange(chance.choice([20, len(whole)])), chance.choice([0, 1, 1, 1, 2])
                 byte = chance.choice([0, 0x30, 0x7F, 0x80, 0x81, 0x82, 0xFF, chance.randrange(256)])
                 changed[at:at + size] = [byte] * chance.choice([size, size, 0, 1])
-            found = kvd._public_key(bytes(changed))
+            found = kvd.tls._public_key(bytes(changed))
             assert found is None or (found[0] == 0x30 and found in changed), changed.hex()
             assert key is right or found != right.public, changed.hex()
 

@@ -52,6 +52,7 @@ prepare_arm64() {
 # build_package SOURCES BINARY TARGET: uncompressed, because an emulated processor is slow at xz.
 build_package() {
   local file
+  need_client_bundlers
   file=$(DPKG_DEB_COMPRESSOR_TYPE=none "$1/packaging/build-deb.sh" "$2" "$(dirname "$3")")
   mv "$file" "$3"
 }
