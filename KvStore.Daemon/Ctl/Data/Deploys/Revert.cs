@@ -90,8 +90,10 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
             ? WriteCondition.IfRevision(record.Revision)
             : WriteCondition.IfAbsent;
         return write.Previous is { } old
-            ? new WriteOperation(
-                WriteKind.Put, write.Key, old.Value, Condition: unchanged) { ExpiresAtMs = old.ExpiresAtMs ?? 0 }
+            ? new WriteOperation(WriteKind.Put, write.Key, old.Value, Condition: unchanged)
+            {
+                ExpiresAtMs = old.ExpiresAtMs ?? 0,
+            }
             : new WriteOperation(WriteKind.Delete, write.Key, Condition: unchanged);
     }
 

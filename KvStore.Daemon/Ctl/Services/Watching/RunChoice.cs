@@ -71,8 +71,11 @@ internal sealed class RunChoice
         if (WantsRun) return new(ServiceState.Trial, [_latest.Digest]);
         RecordDigest[] digests = [_differs ? _tried!.Digest : _latest.Digest];
         if (IsStalled)
-            return new(
-                ServiceState.Behind, digests, $"a run of its command {Stall}") { Marks = ServiceMarks.IsStalled };
+        {
+            var reason = $"a run of its command {Stall}";
+            return new(ServiceState.Behind, digests, reason) { Marks = ServiceMarks.IsStalled };
+        }
+
         var state = _phase switch
         {
             Phase.Succeeded => ServiceState.Current,

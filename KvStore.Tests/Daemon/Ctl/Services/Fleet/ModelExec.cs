@@ -60,11 +60,11 @@ internal sealed class ModelExec : ModelKvctl
         var reading = new Reading([[record]], isStale, ClusterId: 1);
         _choice.OnValues(
             new ValueSet(_choice.OnReading(reading), [("V", record.ValueText), ("L", $"{Local.Version}")], isStale)
-        {
-            KeptPrefix = Local.IsEmptied ? "no key is left" : null,
-            IsWatched = true,
-            Digests = [RecordDigest.Of([record])],
-        });
+            {
+                KeptPrefix = Local.IsEmptied ? "no key is left" : null,
+                IsWatched = true,
+                Digests = [RecordDigest.Of([record])],
+            });
     }
 
     protected override void Act()

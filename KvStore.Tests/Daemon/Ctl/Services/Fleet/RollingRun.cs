@@ -55,14 +55,14 @@ internal sealed class RollingRun(FleetWorld world)
 
     private ModelUnit NewUnit(int number) =>
         new(world, _hasNamesakes ? "" : "shop.service", _hasNamesakes ? "laptop" : $"host{number}")
-    {
-        IsRolling = true,
-        KeepsHostName = true,
-        Restart = RestartPolicy.Always,
-        RestartPause = world.Seconds(0.5, 1),
-        HasStartLimit = false,
-        HasFallback = _hasNamesakes || world.Pick(false, true, true),
-    };
+        {
+            IsRolling = true,
+            KeepsHostName = true,
+            Restart = RestartPolicy.Always,
+            RestartPause = world.Seconds(0.5, 1),
+            HasStartLimit = false,
+            HasFallback = _hasNamesakes || world.Pick(false, true, true),
+        };
 
     private void Step()
     {
