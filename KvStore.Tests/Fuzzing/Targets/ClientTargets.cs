@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Checksums;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
@@ -45,6 +46,14 @@ internal static class ClientTargets
             Checksums = EndWithChecksum,
             RoundTrips = true,
             BytesPerByte = 100,
+        },
+        new DecoderTarget
+        {
+            Name = "client-turn",
+            Covers = ["TurnRecord.Decode"],
+            Valid = random => new TurnRecord(new((ulong)random.Next(), "host", "a.service", "a", 7, 5), 9).Encode(),
+            Read = bytes => TurnRecord.Decode(bytes) is { } turn ? Decoded.Of(turn.Encode()) : Decoded.Refused,
+            StatedBytes = 1 << 20,
         },
         new DecoderTarget
         {

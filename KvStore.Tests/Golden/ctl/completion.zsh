@@ -1337,6 +1337,7 @@ _kvctl() {
             'kvd.bench/1'
             'kvd.ca/1'
             'kvd.change/1'
+            'kvd.changes/1'
             'kvd.command/1'
             'kvd.conflict/1'
             'kvd.connect/1'

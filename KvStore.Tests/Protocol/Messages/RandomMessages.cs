@@ -282,6 +282,7 @@ internal static class RandomMessages
         Start = Blob(r, 30),
         End = Blob(r, 30),
         Cursor = Blob(r, 60),
+        Listing = r.Next(2) == 0 ? null : new(Blob(r, 3), Blob(r, 3)),
     };
 
     private static ScanRecord RandomRecord(Random r) =>

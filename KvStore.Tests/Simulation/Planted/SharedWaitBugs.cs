@@ -20,7 +20,9 @@ internal static class SharedWaitBugs
         Told("wait-drops-signal", NotAsleep, "_signals++;", "if (_running is not null) return;"),
         Told("wait-ignores-expiry", NotAsleep, "expiresAtMs ?? Never", "Never"),
         new("copy-shown-within-listing", "a copy has whole batches", new PlantedEdit(
-            "KvStore.Protocol/Watching/ChangesRound.cs", "{ Feed: not 0, IsListing: false }", "{ Feed: not 0 }"))
+            "KvStore.Protocol/Watching/ChangesRound.cs",
+            "_positions.Values.All(position => position is { Feed: not 0, IsListing: false })",
+            "_positions.Values.All(position => position.Feed != 0)"))
         {
             Story = nameof(WholeBatchSeedsTests.No_page_and_no_copy_shows_half_a_batch),
         },
