@@ -160,11 +160,13 @@ internal sealed class LeaseKeeper : IHeldLease
 
     private void OnFailure(KvException failure)
     {
+        // A refused token gets no verdict, so the clock decides, even for a lease that would outlast an outage.
+        var (nowMs, isRefused) = (BootClock.NowMs, failure.Code is KvError.Unauthorized or KvError.WrongCluster);
         _lastFailure = failure.Message;
-        _schedule.OnFailed(BootClock.NowMs);
+        _schedule.OnFailed(nowMs);
         if (failure.Code == KvError.ConditionFailed) Lose("its record was evicted, overwritten or deleted");
         else if (failure.Code == KvError.LeaseGone) Lose("the lease has expired, or was revoked");
-        else if (failure.Code is KvError.Unauthorized or KvError.WrongCluster && !_isLock) Lose(failure.Message);
+        else if (isRefused && nowMs >= _schedule.StopAtMs) Lose(failure.Message);
     }
 
     /// <summary>The callbacks of the token run on another thread, so that they cannot block the keeper.</summary>

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { inspect } from "node:util";
-import { Client } from "../../../packaging/clients/kvd.mjs";
+import { Client, KvdError } from "../../../packaging/clients/kvd.mjs";
 
 const [scenario, prefix, ...urls] = process.argv.slice(2);
 const cluster = urls.length > 1 ? urls : undefined;
@@ -137,6 +137,15 @@ async function stopping() {
   });
   const all = await Promise.all(Array.from({ length: 1000 }, () => kv.get(key)));
   assert(all.every(record => record === null));
+  // Streams cancel through the iterator. No key changes, so a wait that went on would never end.
+  for (const end of [watch => watch.return(), watch => assert.rejects(watch.throw(new Error("end")), /end/)]) {
+    const watch = kv.watch(`${prefix}idle`, { signal: new AbortController().signal });
+    await watch.next();
+    const [waiting] = [watch.next(), await kv.get(key)];
+    await end(watch);
+    assert.deepEqual([(await waiting).done, (await watch.next()).done], [true, true]);
+  }
+  assert.equal(new KvdError("code").code, "code");
 }
 
 async function mistakes() {

@@ -2,6 +2,7 @@
 
 import base64
 import http.server
+import itertools
 import json
 import pathlib
 import queue
@@ -21,7 +22,7 @@ GRANT = {"schema": "kvd.lease/1", "lease": "0123456789abcdef", "fence": "1"}
 
 class Request(http.server.BaseHTTPRequestHandler):
     def serve(self) -> None:
-        self.rfile.read(int(self.headers["Content-Length"]))
+        self.body = self.rfile.read(int(self.headers["Content-Length"]))
         self.query = dict(urllib.parse.parse_qsl(self.path.partition("?")[2]))
         self._answered = threading.Event()
         requests.put(self)
@@ -121,13 +122,59 @@ def check_whole_pages() -> None:
     listing().answer([line(b"a", "a"), line(b"c", "c")], etag=tag(2))
     assert update.result() == ["a", "c"]
 
-    update = begin_watch("large")
+    update = begin_watch("large, and an old node")
     listing(tag(1)).answer([line(b"a", "a")], etag=tag(2), kvd_cursor="next")
+    changes("").refuse(404, "not_found")
     listing(cursor="next").answer([line(b"z", "z")], etag=tag(3))
     assert update.result() == ["a", "z"]
-    update = call("watch", "large")
+    update = call("watch", "large, and an old node")
     listing().answer([line(b"a", "a")], etag=tag(4))
     assert update.result() == ["a"]
+
+
+def changes(position: str) -> Request:
+    request = expect("POST /v1/changes")
+    assert request.body.decode() == position, request.body
+    return request
+
+
+def news(position: str, complete: bool, reset: bool, **values: Optional[str]) -> list[Any]:
+    records = [{"key": {"utf8": key}, "value": value and {"utf8": value}, "revision": value, "expires_at": None,
+                "lease": None} for key, value in values.items()]
+    return [{"schema": "kvd.changes/1", "position": position, "complete": complete, "more": True,
+             "expired_through": None, "by_partition": [{"partition": 0, "reset": reset, "changes": records}]}]
+
+
+def check_changes() -> None:
+    """The copy goes on after an outage, begins again if its position is refused, and waits once it is small."""
+    update, large = begin_watch("large"), "x" * (3 << 20)
+    listing(tag(1)).answer([line(b"a", "old")], etag=tag(2), kvd_cursor="next")
+    changes("").answer(news("1", complete=False, reset=True, a="old", m=large))
+    changes("1").refuse(503, "no_quorum")
+    changes("1").answer(news("2", complete=True, reset=False, a="new", z="new"))
+    assert update.result() == ["new", large, "new"]
+    update = call("watch", "large")
+    changes("2").refuse(400, "invalid_request")
+    listing().answer([line(b"a", "a")], etag=tag(3), kvd_cursor="next")
+    changes("").answer(news("3", complete=True, reset=True, m=large, z="z"))
+    assert update.result() == [large, "z"]
+    update = call("watch", "large")
+    changes("3").answer(news("4", complete=True, reset=False, m=None))
+    assert update.result() == ["z"]
+    update = call("watch", "large")
+    listing().answer([line(b"z", "z")], etag=tag(4))
+    listing(tag(4)).answer([], etag=tag(5))
+    assert update.result() == []
+
+
+def check_early_waits() -> None:
+    """A caching proxy drops the condition of a wait."""
+    update, began = begin_watch("cached"), time.monotonic()
+    listing(tag(1)).answer([line(b"b", "b"), line(b"d", "d")], etag=tag(1))
+    request = listing(tag(1))
+    assert time.monotonic() - began > 0.95
+    request.answer([], etag=tag(2))
+    assert update.result() == []
 
 
 def check_misplaced_differences() -> None:
@@ -193,6 +240,24 @@ def check_locks() -> None:
     assert str(locked.exception(60)).endswith("not a lock: use another key, or delete the record")
 
 
+def check_refused_renewals() -> None:
+    """Each holder's first renewal is refused, and its second one gets the verdict."""
+    failures = (507, "disk_full"), (401, "unauthorized"), (403, "forbidden"), (500, "corrupt")
+    kinds = ("lock", "locks", (412, "condition_failed")), ("grant", "leases", (409, "lease_gone"))
+    answers, began = {}, time.monotonic()
+    for (method, route, verdict), failure in itertools.product(kinds, failures):
+        key = f"{method} {failure}"
+        held, answers[key] = call(method, key, 20), [failure, verdict]
+        expect(f"POST /v1/{route}/").answer([GRANT], etag='"1"')
+        assert held.result() is True
+    while any(answers.values()):
+        renewal = requests.get(timeout=20)
+        assert call("is_lost", renewal.query["key"]).result() is False
+        renewal.refuse(*answers[renewal.query["key"]].pop(0))
+    while not all(call("is_lost", key).result() for key in answers):
+        assert time.monotonic() - began < 13, "only the clock has ended the leases"
+
+
 def check_late_grant() -> None:
     """After a tenth of its time to live, a lock counts only if a renewal succeeds. Here none gets an answer."""
     locked = call("lock", "late", 2)
@@ -210,11 +275,14 @@ threading.Thread(target=server.serve_forever, daemon=True).start()
 for form in '"%s"', 'W/"%s"', '"%s-gzip"':
     check_differences(form)
 check_whole_pages()
+check_changes()
+check_early_waits()
 check_misplaced_differences()
 check_keepalive()
 check_binary_text()
 check_overload()
 check_locks()
+check_refused_renewals()
 check_late_grant()
 # Without TLS, a client loads no authorities. drivers.py has replaced the function by a mock.
 assert not getattr(ssl.create_default_context, "called")

@@ -35,4 +35,25 @@ public sealed class LostLockTests
 
         await ClientOutcomeTests.Stop(nodes);
     }
+
+    [TestCase(KvError.DiskFull, 0, false)]
+    [TestCase(KvError.DiskFull, 600_000, false)]
+    [TestCase(KvError.Unauthorized, 0, false)]
+    [TestCase(KvError.Unauthorized, 600_000, true)]
+    [TestCase(KvError.LeaseGone, 0, true)]
+    public async Task Only_a_verdict_or_the_clock_ends_a_lease(KvError answer, long lateMs, bool isLost)
+    {
+        var nodes = StubNode.Cluster(3, 16, (_, request) => request.Refuse(answer));
+        await using (var client = await ClientOutcomeTests.Connect(nodes))
+        {
+            // The first renewal is due at once, and only its failure brings the second one forward.
+            var nowMs = BootClock.NowMs;
+            var schedule = new LeaseSchedule(ttlMs: 600_000, nowMs - 120_000 - lateMs);
+            var keeper = new LeaseKeeper(client, "k"u8.ToArray(), 1, schedule);
+            SpinWait.SpinUntil(() => schedule.RenewAtMs < nowMs + 120_000, 60_000).ShouldBeTrue();
+            keeper.Lost.IsCancellationRequested.ShouldBe(isLost);
+        }
+
+        await ClientOutcomeTests.Stop(nodes);
+    }
 }

@@ -282,7 +282,9 @@ def _keepalive(waiting: socket.socket | None, limit: float) -> Iterator[None]:
             with contextlib.suppress(OSError):
                 waiting.setsockopt(level, getattr(socket, name), value)
 
-    for name, value in ("TCP_KEEPIDLE", 2), ("TCP_KEEPINTVL", 1), ("TCP_KEEPCNT", max(3, round(limit) - 2)):
+    # macOS has another name for the idle time.
+    idle = "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE"
+    for name, value in (idle, 2), ("TCP_KEEPINTVL", 1), ("TCP_KEEPCNT", max(3, round(limit) - 2)):
         set_option(socket.IPPROTO_TCP, name, value)
     set_option(socket.SOL_SOCKET, "SO_KEEPALIVE", 1)
     yield

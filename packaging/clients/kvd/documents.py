@@ -15,7 +15,7 @@ from .records import Record
 
 # The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1".
 _SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": "kvd.lease/1",
-            "POST locks/": "kvd.lease/1"}
+            "POST locks/": "kvd.lease/1", "POST changes": "kvd.changes/1"}
 _DELETED = "kvd.deleted/1"
 _FOREIGN = f", but not an answer of kvd: check the URL, and any proxy on the way. {_PORTS}"
 

@@ -33,7 +33,7 @@ class _Request(NamedTuple):
 
     @property
     def is_write(self) -> bool:
-        return self.method != "GET" and self.path != "get"
+        return self.method != "GET" and self.path not in ("get", "changes")
 
     @property
     def is_renewal(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import os
+import random
 import socket
 import threading
 import time
@@ -155,7 +156,8 @@ class AsyncLease(_Held):
                 if not self._deadline.end_if_passed():
                     self._deadline.move(deadline)
             except KvdError as error:
-                if _is_refusal(error):
+                # After any other failure, the lease may live on. Then the deadline decides.
+                if error.code in ("lease_gone", "condition_failed"):
                     self._stop()
 
     def _stop(self) -> None:
@@ -203,7 +205,8 @@ class AsyncLock(AsyncLease):
                 if not (error.status in _TRANSIENT or _is_conflict(error)) or time.monotonic() >= until:
                     error.outcome = "unknown" if is_unknown else error.outcome
                     raise
-            poll = max(0, min(_POLL_SECONDS, until - time.monotonic()))
+            # If many waits ended together, the pool would have no room for their connections.
+            poll = max(0, min(_POLL_SECONDS * random.uniform(0.5, 1), until - time.monotonic()))
 
 
 class AsyncRegistration(_Held):

@@ -13,3 +13,5 @@ _HEAD_START_SECONDS = 0.25
 # How often a wait looks for what cannot wake it, such as the end of a suspend.
 _LOOK_SECONDS = 0.2
 _REPLY_BYTES = 1 << 28
+# A watch that no node lets wait asks so often.
+_PAUSE_SECONDS = 1.0

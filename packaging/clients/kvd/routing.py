@@ -259,6 +259,8 @@ class _Nodes:
                 if request.is_renewal and failure.code == "unreachable" and time.monotonic() - now >= limit:
                     patience = _HANDSHAKE_SECONDS
             may_pass = error.status in _TRANSIENT or (error.code == "http_error" and 0 in failures.attempts)
+            # A full disk refuses renewals only for a moment.
+            may_pass = may_pass or (request.is_renewal and error.code == "disk_full")
             # An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
             is_refused = error.code == "overloaded" and request.is_write and not failures.is_unknown
             needed = min(timeout / 2, 2.5) if is_refused else min(timeout / 10, 1)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from .arguments import _read
+from .changes import _Changes, _is_small
 from .documents import _DELETED, _bytes, _is_difference, _page_hash, _record_of
 from .errors import _TRANSIENT, KvdError
-from .limits import _POLL_SECONDS
+from .http import _Reply
+from .limits import _PAUSE_SECONDS, _POLL_SECONDS
 from .records import Record, Records
 from .routing import _Nodes, _waiting_watches
 
@@ -20,7 +23,9 @@ class _Watch:
         self._closing = nodes.pool.closing
         self._stale_ok = stale_ok
         self._last: tuple[dict[str, Record], bool] | None = None
+        # The tag of the copy, if a node can wait for its change.
         self._etag: str | None = None
+        self._changes: _Changes | None = None
 
     async def next(self) -> list[Records] | None:
         while not self._closing.is_cancelled:
@@ -39,35 +44,80 @@ class _Watch:
         return None
 
     async def _poll(self) -> Records | None:
-        stale_ok = self._stale_ok and self._last is None
-        nodes, query = self._nodes, {"prefix": self._prefix, "limit": 10000, "read": _read(stale_ok)}
-        if self._etag is None and self._last is not None:
-            # A node can wait for only one page. So a larger prefix is polled, and so is a stale one.
-            await nodes.runtime.sleep(1, self._closing)
-        known = {} if self._etag is None else {"If-None-Match": self._etag, "Kvd-Delta": "true"}
-        wait = _POLL_SECONDS if known else None
-        reply = await nodes.request("GET", "keys", query, headers=known, wait=wait, scope=self._closing)
-        if reply.status == 304:
-            return None
-        base, self._etag = self._etag, None
-        if base and self._last and _is_difference(reply):
-            if reply.headers.get("kvd-delta-of") == _page_hash(base):
-                self._etag = reply.headers["etag"]
-                return _with_difference(self._last[0], reply.documents)
-            reply = await nodes.request("GET", "keys", query, scope=self._closing)
-        records, page = Records(), reply
-        while True:
-            records.update({record.key: record for record in map(_record_of, page.documents)})
-            if (cursor := page.headers.get("kvd-cursor")) is None:
-                break
-            page = await nodes.request("GET", "keys", {**query, "cursor": cursor}, scope=self._closing)
-        if stale_ok:
-            # A node of 0.4.0 does not send the header.
-            is_current = reply.headers.get("kvd-achieved") == "local"
-            records.stale = not is_current or any(record.stale for record in records.values())
-        if not (records.stale or "kvd-cursor" in reply.headers):
+        if self._changes is not None:
+            try:
+                return await self._follow(self._changes)
+            except KvdError as error:
+                if not _has_no_changes(error):
+                    raise
+                self._changes = None
+        if self._last is None:
+            return await self._copy_from(await self._list())
+        if self._etag is not None:
+            return await self._wait(self._last[0], self._etag)
+        await self._nodes.runtime.sleep(_PAUSE_SECONDS, self._closing)
+        return await self._copy_from(await self._list())
+
+    async def _wait(self, base: Mapping[str, Record], etag: str) -> Records | None:
+        began = time.monotonic()
+        reply = await self._list(headers={"If-None-Match": etag, "Kvd-Delta": "true"}, wait=_POLL_SECONDS)
+        if _is_difference(reply):
+            if reply.headers.get("kvd-delta-of") != _page_hash(etag):
+                return await self._copy_from(await self._list())
             self._etag = reply.headers["etag"]
+            return _with_difference(base, reply.documents)
+        if _page_hash(reply.headers["etag"]) != _page_hash(etag) or "kvd-cursor" in reply.headers:
+            return await self._copy_from(reply)
+        # A caching proxy drops the condition, and then the node does not wait.
+        await self._nodes.runtime.sleep(max(0, began + _PAUSE_SECONDS - time.monotonic()), self._closing)
+        return None
+
+    async def _copy_from(self, first: _Reply) -> Records | None:
+        """`first` is the first page of a listing."""
+        self._etag = None
+        records, page = Records((record.key, record) for record in map(_record_of, first.documents)), first
+        # A node of 0.4.0 does not send the header.
+        records.stale = self._may_be_stale and (first.headers.get("kvd-achieved") != "local" or _has_stale(records))
+        if "kvd-cursor" not in first.headers:
+            self._etag = None if records.stale else first.headers["etag"]
+            return records
+        if not records.stale:
+            try:
+                return await self._follow(_Changes(self._nodes, self._prefix, self._closing))
+            except KvdError as error:
+                records.stale = self._may_be_stale and error.status in _TRANSIENT
+                if not (records.stale or _has_no_changes(error)):
+                    raise
+        self._changes = None
+        while (cursor := page.headers.get("kvd-cursor")) is not None:
+            page = await self._list(cursor)
+            records.update({record.key: record for record in map(_record_of, page.documents)})
+        records.stale = records.stale or _has_stale(records)
         return records
+
+    async def _follow(self, changes: _Changes) -> Records | None:
+        self._changes = changes
+        records = await changes.read()
+        if records is not None and _is_small(records):
+            self._changes = None
+        return records
+
+    @property
+    def _may_be_stale(self) -> bool:
+        return self._stale_ok and self._last is None
+
+    async def _list(self, cursor: str | None = None, **options: Any) -> _Reply:
+        query = {"prefix": self._prefix, "limit": 10000, "read": _read(self._may_be_stale), "cursor": cursor}
+        return await self._nodes.request("GET", "keys", query, scope=self._closing, **options)
+
+
+def _has_stale(records: Records) -> bool:
+    return any(record.stale for record in records.values())
+
+
+def _has_no_changes(error: KvdError) -> bool:
+    """An old node or a proxy lacks the route, or the position is of another cluster."""
+    return error.status not in _TRANSIENT and (error.status < 500 or error.code == "http_error")
 
 
 def _with_difference(base: Mapping[str, Record], lines: Iterable[Mapping[str, Any]]) -> Records:

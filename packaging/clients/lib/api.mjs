@@ -4,6 +4,7 @@ import {
   amount, checkDefined, checkedLease, checkedRevision, encodeOperation, invalid, keyBytes, milliseconds, only,
   prefixBytes, readOptions, ttlOf, valueBytes,
 } from "./arguments.mjs";
+import { RETURNED, abortable, onAbort } from "./cancellation.mjs";
 import { field, get, recordOf, revisionOf } from "./documents.mjs";
 import { unlessConditionFails } from "./errors.mjs";
 import { Holder } from "./leases.mjs";
@@ -112,10 +113,8 @@ export class Client {
   }
 
   /** @param {string} prefix @param {ReadOptions} options */
-  async *watch(prefix, options = {}) {
-    const { signal, read } = readOptions(options);
-    const watch = new Watch(this.#nodes, prefixBytes(prefix), read, signal);
-    for (;;) yield await watch.next();
+  watch(prefix, options = {}) {
+    return abortable(ended => this.#watch(prefix, options, ended));
   }
 
   /**
@@ -147,6 +146,22 @@ export class Client {
   async register(key, value, work, options = {}) {
     const holder = new Holder(this.#nodes, key, work, options);
     return holder.during(await holder.register(valueBytes(value)), work);
+  }
+
+  /** @param {string} prefix @param {ReadOptions} options @param {AbortController} ended */
+  async *#watch(prefix, options, ended) {
+    const { signal, read } = readOptions(options);
+    const watch = new Watch(this.#nodes, prefixBytes(prefix), read, ended.signal);
+    for (;;) {
+      signal?.throwIfAborted();
+      const forget = onAbort(signal, () => ended.abort(signal?.reason));
+      try {
+        yield await watch.next().finally(forget);
+      } catch (error) {
+        if (error !== RETURNED) throw error;
+        return;
+      }
+    }
   }
 
   /** @param {string} key @param {Value} value @param {PutOptions} options @param {Record<string, string>} [headers] */

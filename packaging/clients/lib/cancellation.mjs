@@ -45,3 +45,23 @@ export function sleep(ms, signal, isDetached, other) {
     if (isDetached) detached(timer);
   });
 }
+
+/** The reason with which `abortable` aborts. */
+export const RETURNED = Symbol("returned");
+
+/**
+ * A generator queues `return` and `throw` behind a `next` that waits. Here, they first abort that wait.
+ * @template T @param {(ended: AbortController) => AsyncGenerator<T, void>} generate
+ */
+export function abortable(generate) {
+  const ended = new AbortController();
+  const generator = generate(ended);
+  for (const name of /** @type {const} */ (["return", "throw"])) {
+    const queue = generator[name].bind(generator);
+    generator[name] = (/** @type {any} */ value) => {
+      ended.abort(RETURNED);
+      return queue(value);
+    };
+  }
+  return generator;
+}

@@ -15,7 +15,7 @@ import { KvdRecord, utf8 } from "./records.mjs";
 
 /** The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1". */
 const SCHEMAS = new Map([
-  ["GET keys", "kvd.scan/1"], ["POST get", "kvd.read/1"],
+  ["GET keys", "kvd.scan/1"], ["POST get", "kvd.read/1"], ["POST changes", "kvd.changes/1"],
   ["POST leases/", "kvd.lease/1"], ["POST locks/", "kvd.lease/1"],
 ]);
 export const DELETED = "kvd.deleted/1";

@@ -15,7 +15,7 @@ export class KvdError extends Error {
    * @param {"not_applied" | "unknown" | null} outcome
    */
   constructor(code, message, status = 0, outcome = null) {
-    super(`${code}: ${message.replace(SECRET, "$1***")}`);
+    super(`${code}: ${String(message).replace(SECRET, "$1***")}`);
     this.name = "KvdError";
     this.code = code;
     this.status = status;

@@ -45,7 +45,7 @@ function responseOf(message, parts) {
 
 /** @param {string} method @param {string} path */
 export function isWrite(method, path) {
-  return method !== "GET" && path !== "get";
+  return method !== "GET" && !["get", "changes"].includes(path);
 }
 
 /** @param {Query} query */

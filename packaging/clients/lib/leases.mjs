@@ -71,7 +71,8 @@ export class Holder {
     let isUnknown = false;
     // The id keeps the place in the queue, whichever connection and node the next request takes.
     const headers = { "Kvd-Waiter": String(randomBytes(8).readBigUInt64BE()) };
-    for (let mostMs = FIRST_POLL_MS; ; mostMs = POLL_MS) {
+    // If many waits ended together, the pool would have no room for their connections.
+    for (let mostMs = FIRST_POLL_MS; ; mostMs = POLL_MS * (1 - Math.random() / 2)) {
       const pollMs = Math.max(0, Math.min(mostMs, until - performance.now()));
       try {
         this.#deadline = this.#beginRenewal();
@@ -171,7 +172,10 @@ export class Holder {
       throw error;
     }
     abortOnExpiry(lost, () => this.#deadline.leftMs);
-    this.#repeat(() => renew(Infinity, lost.signal).catch(error => isRefusal(error) && lost.abort(error)));
+    this.#repeat(() => renew(Infinity, lost.signal).catch(error => {
+      // After any other failure, the lease may live on. Then the deadline decides.
+      if (["lease_gone", "condition_failed"].includes(error?.code)) lost.abort(error);
+    }));
     return { id, lost: lost.signal };
   }
 

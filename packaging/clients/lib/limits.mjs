@@ -13,3 +13,5 @@ export const HEAD_START_MS = 250;
 /** How often a holder looks whether its host was suspended. */
 export const LOOK_MS = 200;
 export const DAY_MS = 86_400_000;
+/** A watch that no node lets wait asks so often. */
+export const PAUSE_MS = 1000;

@@ -210,7 +210,9 @@ export class Nodes {
         if (!isRefusal(failure)) this.#moveOn(node, failures.attempts);
         // Either that node hangs, or many clients connect at once. Then giving up again would add to the load.
         if (isRenewal && failure.code === "unreachable" && performance.now() - now > limitMs) patienceMs = HANDSHAKE_MS;
-        const mayPass = hasStatus(error, TRANSIENT) || (error.code === "http_error" && failures.attempts.includes(0));
+        const mayPass = hasStatus(error, TRANSIENT) || (error.code === "http_error" && failures.attempts.includes(0))
+          // A full disk refuses renewals only for a moment.
+          || (isRenewal && error.code === "disk_full");
         // An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
         isOverloaded = error.code === "overloaded";
         const isRefused = isOverloaded && isWrite(method, path) && !failures.isUnknown;

@@ -2,9 +2,10 @@
 
 import { prefixBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
+import { Changes, isSmall } from "./changes.mjs";
 import { DELETED, bytesOf, isDifference, keyText, pageHash, recordOf } from "./documents.mjs";
-import { TRANSIENT, hasStatus } from "./errors.mjs";
-import { POLL_MS } from "./limits.mjs";
+import { TRANSIENT, KvdError, hasStatus } from "./errors.mjs";
+import { PAUSE_MS, POLL_MS } from "./limits.mjs";
 import { KvdRecord } from "./records.mjs";
 import { waitingWatches } from "./routing.mjs";
 
@@ -22,7 +23,8 @@ export class Watch {
   /** @type {Map<string, KvdRecord> | null} */
   #records = null;
   #isStale = false;
-  #isLarge = false;
+  /** @type {Changes | undefined} */
+  #changes;
   /** @type {string | undefined} The tag of the copy, if a node can wait for its change. */
   #etag;
 
@@ -35,8 +37,6 @@ export class Watch {
 
   async next() {
     for (let hasChanged = false; !hasChanged;) {
-      // A node can wait for only one page. So a larger prefix is polled.
-      if (this.#isLarge) await sleep(1000, this.#signal);
       try {
         waitingWatches.add(this);
         hasChanged = await this.#poll();
@@ -56,33 +56,72 @@ export class Watch {
 
   /** Resolves to whether the copy has changed. */
   async #poll() {
-    if (this.#records === null || this.#etag === undefined) return this.#replace(await this.#list());
-    const headers = { "If-None-Match": this.#etag, "Kvd-Delta": "true" };
-    const reply = await this.#list(null, { headers, waitMs: POLL_MS });
-    if (reply.status === 304) return false;
-    if (!isDifference(reply)) return this.#replace(reply);
-    if (reply.headers["kvd-delta-of"] !== pageHash(this.#etag)) return this.#replace(await this.#list());
-    this.#records = applyDifference(this.#records, reply.documents);
-    this.#etag = reply.headers.etag;
-    return reply.documents.length > 0;
+    if (this.#changes !== undefined) {
+      try {
+        return await this.#follow(this.#changes);
+      } catch (error) {
+        if (!hasNoChanges(error)) throw error;
+        this.#changes = undefined;
+      }
+    }
+    if (this.#records !== null && this.#etag !== undefined) return this.#wait(this.#records, this.#etag);
+    if (this.#records !== null && !this.#isStale) await sleep(PAUSE_MS, this.#signal);
+    return this.#copyFrom(await this.#list());
+  }
+
+  /** @param {Map<string, KvdRecord>} base @param {string} etag */
+  async #wait(base, etag) {
+    const beganMs = performance.now();
+    const reply = await this.#list(null, { headers: { "If-None-Match": etag, "Kvd-Delta": "true" }, waitMs: POLL_MS });
+    if (isDifference(reply)) {
+      if (reply.headers["kvd-delta-of"] !== pageHash(etag)) return this.#copyFrom(await this.#list());
+      this.#records = applyDifference(base, reply.documents);
+      this.#etag = reply.headers.etag;
+      return reply.documents.length > 0;
+    }
+    if (pageHash(reply.headers.etag) !== pageHash(etag) || reply.headers["kvd-cursor"]) return this.#copyFrom(reply);
+    // A caching proxy drops the condition, and then the node does not wait.
+    await sleep(Math.max(0, beganMs + PAUSE_MS - performance.now()), this.#signal);
+    return false;
   }
 
   /** @param {Reply} first The first page of a listing. */
-  async #replace(first) {
+  async #copyFrom(first) {
+    const mayBeStale = this.#query.read === "local";
     let all = first.documents.map(recordOf);
+    // A node of 0.4.0 does not send the header.
+    let isStale = mayBeStale && (first.headers["kvd-achieved"] !== "local" || all.some(record => record.stale));
+    this.#etag = isStale || first.headers["kvd-cursor"] ? undefined : first.headers.etag;
+    if (first.headers["kvd-cursor"] && !isStale) {
+      try {
+        return await this.#follow(new Changes(this.#nodes, this.#query.prefix, this.#signal));
+      } catch (error) {
+        isStale = mayBeStale && hasStatus(error, TRANSIENT);
+        if (!isStale && !hasNoChanges(error)) throw error;
+        this.#changes = undefined;
+      }
+    }
     for (let page = first; page.headers["kvd-cursor"];) {
       page = await this.#list(page.headers["kvd-cursor"]);
       all = all.concat(page.documents.map(recordOf));
     }
-    // A node of 0.4.0 does not send the header.
-    const isStale = this.#query.read === "local"
-      && (first.headers["kvd-achieved"] !== "local" || all.some(record => record.stale));
+    return this.#replace(all, isStale || all.some(record => record.stale));
+  }
+
+  /** @param {Changes} changes */
+  async #follow(changes) {
+    this.#changes = changes;
+    const all = await changes.read();
+    if (all !== null && isSmall(all)) this.#changes = undefined;
+    return all !== null && this.#replace(all, false);
+  }
+
+  /** @param {KvdRecord[]} all @param {boolean} isStale */
+  #replace(all, isStale) {
     const hasChanged = isStale !== this.#isStale || all.length !== this.#records?.size
       || all.some(record => record.revision !== this.#records?.get(record.key)?.revision);
     this.#records = new Map(all.map(record => [record.key, record]));
     this.#isStale = isStale;
-    this.#isLarge = first.headers["kvd-cursor"] !== undefined;
-    this.#etag = isStale || this.#isLarge ? undefined : first.headers.etag;
     this.#query.read = "quorum";
     return hasChanged;
   }
@@ -91,6 +130,15 @@ export class Watch {
   #list(cursor = null, options = {}) {
     return this.#nodes.request("GET", "keys", { ...this.#query, cursor }, { ...options, signal: this.#signal });
   }
+}
+
+/**
+ * An old node or a proxy lacks the route, or the position is of another cluster.
+ * @param {unknown} error
+ */
+function hasNoChanges(error) {
+  return error instanceof KvdError && !hasStatus(error, TRANSIENT)
+    && (error.status < 500 || error.code === "http_error");
 }
 
 /**
