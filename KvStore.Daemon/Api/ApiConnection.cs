@@ -3,6 +3,7 @@ using KvStore.Core.Io.Loops;
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
@@ -80,6 +81,18 @@ internal sealed class ApiConnection : ClientConnection, ICaller
 
     /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
     public bool AwaitsAnswer(bool isPoll) => !Http.IsAborted && !(isPoll && Closing.IsCancellationRequested);
+
+    /// <summary>
+    /// Call it after a wait. A request keeps the rights with which it began, and the connections are checked only once
+    /// a second.
+    /// </summary>
+    /// <exception cref="KvException">The token has lost a right, so the connection is closed.</exception>
+    public void RequireRights()
+    {
+        if (Login.Revalidate() && !Login.WasNarrowed) return;
+        OnRevoked();
+        throw ApiErrors.Closing();
+    }
 
     public void OnSending() => _phase = Phase.Sending;
 

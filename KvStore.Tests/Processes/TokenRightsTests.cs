@@ -102,6 +102,48 @@ internal sealed class TokenRightsTests
         }
     }
 
+    /// <summary>The lock is released before the nodes' next check of their connections, in most runs.</summary>
+    [Test]
+    public async Task A_waiter_that_has_lost_its_right_does_not_get_the_lock(
+        [Values("native", "http", "Lock", "Campaign")] string way)
+    {
+        var name = $"late-{way.ToLowerInvariant()}";
+        var line = Run($"token create {name} --prefix {{etcd}}{name}/");
+        await using var native = await KvClient.ConnectAsync(line);
+        using var http = _cluster.Client(0, SecretOf(line));
+        using var etcd = await _cluster.Etcd().LogInAsync(name, SecretOf(line));
+        await _cluster.AwaitWatchersAsync(any: false);
+        var (queue, lease) = (new LockRequest { Name = Bytes($"{name}/lock") }, await _all.GrantAsync());
+        var isEtcd = way is "Lock" or "Campaign";
+        await _all.PutAsync(isEtcd ? $"{name}/lock/first" : $"{name}/lock", "held", lease);
+        var waiting = way switch
+        {
+            "native" => SucceedsAsync(native.LockAsync($"{{etcd}}{name}/lock")),
+            "http" => SucceedsAsync(LockOverHttpAsync()),
+            _ => SucceedsAsync(etcd.CallAsync<EmptyResponse>(way == "Lock" ? "Lock/Lock" : "Election/Campaign", queue)),
+        };
+        await (isEtcd ? AwaitKeysAsync(2) : _cluster.AwaitWatchersAsync(any: true));
+
+        Run($"token update {name} --role read");
+        for (var node = 0; node < _cluster.Nodes.Count; node++) await Eventually.HoldsAsync(() => KnowsAsync(node));
+        await _all.RevokeAsync(lease);
+
+        (await waiting).ShouldBeFalse();
+        await AwaitKeysAsync(0);
+
+        async Task LockOverHttpAsync() =>
+            (await http.SendAsync($"POST /v1/locks/{Tag}{name}/lock?wait=1m")).Expect(200);
+
+        Task AwaitKeysAsync(int count) =>
+            Eventually.HoldsAsync(async () => (await _all.SendAsync(Range($"{name}/*"))).Count == count);
+
+        async Task<bool> KnowsAsync(int node)
+        {
+            using var fresh = _cluster.Client(node, SecretOf(line));
+            return (await fresh.SendAsync("GET /v1/whoami")).Expect(200)["role"] == "read";
+        }
+    }
+
     [Test]
     public async Task A_read_prefix_gives_no_right_to_a_lease_a_compaction_or_an_undo()
     {

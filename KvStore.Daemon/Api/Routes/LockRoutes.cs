@@ -115,6 +115,7 @@ internal static class LockRoutes
 
     private static async Task<HttpResponse?> TryAcquireAsync(ApiRequest request, bool hasWaited = false)
     {
+        if (hasWaited) request.Connection.RequireRights();
         var (lease, sentMs) = (LeaseRoutes.NewLease(request), Environment.TickCount64);
         var holder = request.Body.IsEmpty ? Encoding.UTF8.GetBytes($"{request.Connection.Origin} over HTTP") : request.Body;
         var put = new WriteOperation(WriteKind.Put, request.Key, holder, Condition: WriteCondition.IfAbsent) { Lease = lease.Id };

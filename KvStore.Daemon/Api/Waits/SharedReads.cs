@@ -38,11 +38,8 @@ internal sealed class SharedReads : IDisposable
         while (!read.TryAdd(wait));
         using var leaving = connection.Closing.UnsafeRegister(_ => read.Cancel(wait), null);
         var result = await wait.Result;
-
-        // The connections are checked only once a second.
-        if (connection.Login.Revalidate() && !connection.Login.WasNarrowed) return result;
-        connection.OnRevoked();
-        throw ApiErrors.Closing();
+        connection.RequireRights();
+        return result;
     }
 
     public void Remove(QueryId id) => _reads.TryRemove(id, out _);

@@ -97,6 +97,7 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
                 if (isOwner && IsShared(written)) return (place, written.Header);
                 var header = isOwner ? written.Header : await AwaitPredecessorsAsync(place, written, end);
                 end.ThrowIfCancellationRequested();
+                if (!isOwner) RequireWriteRight(place, value);
                 if (header is not null) return (place, header);
                 await Task.Delay(LeftOf(s_reclaimPause), end);
                 var reclaimed = await exchange.RetryAsync(() => WriteAsync(calls.Reclaim(place, value)), end);
@@ -109,6 +110,13 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
+    }
+
+    /// <summary>A waiter becomes the owner by a read, which a token may still make without its right to write.</summary>
+    private void RequireWriteRight(LeaderKey place, ByteString? value)
+    {
+        var write = calls.Reclaim(place, value);
+        node.Access.Authorize(exchange, write, EtcdValidation.Of(write));
     }
 
     private async Task WithdrawAsync(TxnResponse written)

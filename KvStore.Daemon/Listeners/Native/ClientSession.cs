@@ -249,9 +249,12 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         }
 
         using var body = FrameBody.Open(frame, _connection.FrameLimit);
-        if (Login.Principal is not { } principal)
+
+        // The connections are checked only once a second, and a waiter takes its lock by an ordinary write.
+        if (!Login.Revalidate() || Login.Principal is not { } principal)
         {
-            // The cluster has been secured, and a client with a token reconnects. A Goodbye would claim that earlier requests in flight have no effect.
+            // The token has ended, or the cluster has been secured, and a client with a token reconnects. A Goodbye
+            // would claim that earlier requests in flight have no effect.
             if (Pending == 1) _channel.TrySend(FrameType.Goodbye, 0, default);
             Interlocked.Decrement(ref _pending);
             return false;
