@@ -94,8 +94,10 @@ internal sealed class ApiHandler(
             if (failure.Code == KvError.Overloaded && !connection.WasRefusedByNode) NoteRefusal(exchange, failure);
             var needsToken = failure.Code == KvError.Unauthorized && (principal is null || AnonymousAccess.IsAnonymous(principal));
             var response = Failure(exchange, failure, request, needsToken ? 401 : 0);
+
+            // Python's urllib, and so Ansible, fails if it does not know the scheme of the first challenge.
             return needsToken && ApiAccess.MayOfferBasic(exchange, connection)
-                ? response with { Headers = [.. response.Headers, ("WWW-Authenticate", "Basic realm=\"kvd\"")] }
+                ? response with { Headers = [("WWW-Authenticate", "Basic realm=\"kvd\""), .. response.Headers] }
                 : response;
         }
         catch (Exception bug)

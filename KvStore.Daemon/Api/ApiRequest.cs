@@ -33,6 +33,7 @@ internal sealed class ApiRequest : IDisposable
         (_route, _exchange, Node, Connection) = (route, exchange, node, exchange.Feature<ApiConnection>());
         _query = RequestTarget.ParseQuery(exchange.Query);
         RefuseUndeclared();
+        if (_query.Count > 0) CheckIgnored();
         Subject = route.HasKey ? KeyOf(exchange.Path[route.Stem.Length..]) : null;
         Principal = principal ?? new Principal(Identity.Probe, Connection.Origin);
         Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout, exchange.Trace)
@@ -93,7 +94,7 @@ internal sealed class ApiRequest : IDisposable
     /// <exception cref="KvException">The value is malformed.</exception>
     public T? Get<T>(Parameter<T> parameter)
         where T : struct => Text(parameter) is not { } text ? null
-        : parameter.Convert(text) ?? throw ApiErrors.Invalid($"{parameter.Name} must be {parameter.Expected}, not '{ApiErrors.Shown(text)}'");
+        : parameter.Convert(text) ?? throw Malformed(parameter, parameter.Expected, text);
 
     /// <summary>
     /// Whether Accept ranks JSON above a media type. Many libraries send "application/json, */*", a tie.
@@ -217,6 +218,18 @@ internal sealed class ApiRequest : IDisposable
             if (_exchange.Header(name) is not null && !Declares(name, isHeader: true)) throw ApiErrors.Invalid($"this route takes no {name} header");
     }
 
+    private void CheckIgnored()
+    {
+        foreach (var parameter in _route.Parameters)
+        {
+            if (parameter.IsIgnored && Text(parameter) is { } text && !parameter.Words.Contains(text))
+                throw Malformed(parameter, string.Join(" or ", parameter.Words), text);
+        }
+    }
+
+    private static KvException Malformed(Parameter parameter, string expected, string text) =>
+        ApiErrors.Invalid($"{parameter.Name} must be {expected}, not '{ApiErrors.Shown(text)}'");
+
     private bool Declares(string name, bool isHeader) =>
         Array.Exists(_route.Parameters, parameter => parameter.IsHeader == isHeader && parameter.Name == name);
 
@@ -224,7 +237,8 @@ internal sealed class ApiRequest : IDisposable
     {
         if (_route == GetRoute.Route && unknown == Parameters.Prefix.Name) return HowToList;
         if (_route == ListRoute.Route && unknown == Parameters.Key.Name) return ApiErrors.WhereTheKeyGoes(_route.Path);
-        var names = string.Join(", ", _route.Parameters.Where(parameter => !parameter.IsHeader).Select(parameter => parameter.Name));
+        var useful = _route.Parameters.Where(parameter => !parameter.IsHeader && !parameter.IsIgnored);
+        var names = string.Join(", ", useful.Select(parameter => parameter.Name));
         return $"it takes {(names.Length == 0 ? "none" : names)}{(_route.HasKey ? ". Write a question mark in a key as %3F" : "")}";
     }
 

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text.Json;
+using System.Text.Unicode;
 using KvStore.Daemon.Api.Waits;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
@@ -10,16 +12,12 @@ namespace KvStore.Daemon.Api.Routes;
 /// <summary>Reads one key.</summary>
 internal static class GetRoute
 {
-    private static readonly Parameter<bool> s_isJson = Parameters.OneOf(
-        "format", "raw returns the value alone, and json a document; default raw, unless Accept prefers JSON",
-        ("raw", false), ("json", true));
-
     public static Route Route { get; } = new("GET", "/v1/keys/{key}", "get", "Reads a key, or waits until it changes.", ServeAsync)
     {
         Parameters =
         [
-            Parameters.Read, s_isJson, Parameters.Wait, Parameters.IfNoneMatch, Parameters.IfMatch, Parameters.Key,
-            Parameters.Timeout,
+            Parameters.Read, Parameters.IsJson, Parameters.Wait, Parameters.IfNoneMatch, Parameters.IfMatch,
+            Parameters.Key, Parameters.Timeout, Parameters.Write.AsIgnored(),
         ],
         Successes =
         [
@@ -39,9 +37,10 @@ internal static class GetRoute
     private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
         // A malformed format is refused before the read.
-        _ = request.Get(s_isJson);
+        _ = request.Get(Parameters.IsJson);
         return new ConditionalRead(
-            request, consistency => ReadAsync(request, consistency, sizeOnly: request.IsHead), () => new SharedKey(request.Key))
+            request, consistency => ReadAsync(request, consistency, sizeOnly: !NeedsValue(request)),
+            () => new SharedKey(request.Key))
         {
             Peek = MayHaveValue(request) ? consistency => ReadAsync(request, consistency, sizeOnly: true) : null,
         }.RespondAsync();
@@ -50,10 +49,37 @@ internal static class GetRoute
     /// <summary>A client that knows the key only as absent needs any value that there is.</summary>
     private static bool MayHaveValue(ApiRequest request) => request.Text(Parameters.IfNoneMatch) is { } known && EntityTag.Unquoted(known) != EntityTag.Absent;
 
+    private static bool NeedsValue(ApiRequest request) => !request.IsHead || WantsRawJson(request);
+
+    /// <summary>Prometheus asks in this way, and refuses any other media type.</summary>
+    private static bool WantsRawJson(ApiRequest request) =>
+        request.Get(Parameters.IsJson) == false && request.PrefersJsonTo(Success.Bytes);
+
+    /// <summary>A browser neither renders nor runs these two types, because each response has nosniff.</summary>
+    private static async ValueTask<string> RawTypeAsync(ApiRequest request, ReadOnlyMemory<byte> value)
+    {
+        if (!WantsRawJson(request)) return Success.Bytes;
+        await request.Calls.LeaveLoopForAsync(value.Length);
+        return IsJsonText(value.Span) ? Success.Json : Success.Bytes;
+    }
+
+    private static bool IsJsonText(ReadOnlySpan<byte> value)
+    {
+        try
+        {
+            var reader = new Utf8JsonReader(value);
+            return Utf8.IsValid(value) && reader.Read() && reader.TrySkip() && !reader.Read();
+        }
+        catch (JsonException)
+        {
+            return false;
+        }
+    }
+
     private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool sizeOnly)
     {
         var result = await (sizeOnly ? request.Calls.GetSizeAsync(request.Key, consistency) : request.Calls.GetAsync(request.Key, consistency));
-        return ReadingOf(result, consistency, isComplete: result.OmittedBytes == 0 || request.IsHead);
+        return ReadingOf(result, consistency, isComplete: result.OmittedBytes == 0 || !NeedsValue(request));
     }
 
     private static Reading ReadingOf(ReadResult result, ReadConsistency consistency, bool isComplete)
@@ -63,21 +89,25 @@ internal static class GetRoute
 
         async ValueTask<HttpResponse> RenderAsync(ApiRequest request)
         {
-            var isJson = request.Get(s_isJson) ?? request.PrefersJsonTo(Success.Bytes);
-            if (result.Found && request.IsHead) return HeadOf(result, tag, isJson);
+            var isJson = request.Get(Parameters.IsJson) ?? request.PrefersJsonTo(Success.Bytes);
+            var type = isJson || !result.Found ? Success.Json : await RawTypeAsync(request, result.Value);
+            if (result.Found && request.IsHead) return HeadOf(result, tag, type, isJson);
             if (isJson) await request.Calls.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
-            return BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) };
+            var response = result.Found && !isJson
+                ? new HttpResponse(200, type, result.Value)
+                : DocumentOf(request, result, consistency);
+            return response with { Headers = HeadersOf(result, tag) };
         }
     }
 
     /// <summary>The length of a JSON document depends on the bytes of the value, so it is left out (RFC 9110, section 9.3.2).</summary>
-    private static HttpResponse HeadOf(in ReadResult result, string tag, bool isJson) => new(200, isJson ? Success.Json : Success.Bytes, default)
+    private static HttpResponse HeadOf(in ReadResult result, string tag, string type, bool isJson) => new(200, type, default)
     {
         IsBodyOmitted = true,
         Headers = [.. HeadersOf(result, tag), ("Content-Length", isJson ? null : $"{result.OmittedBytes + result.Value.Length}")],
     };
 
-    private static HttpResponse BodyOf(ApiRequest request, in ReadResult result, ReadConsistency consistency, bool isJson)
+    private static HttpResponse DocumentOf(ApiRequest request, in ReadResult result, ReadConsistency consistency)
     {
         if (!result.Found)
         {
@@ -85,7 +115,6 @@ internal static class GetRoute
             return ApiErrors.Response(absent, false, request.Node.Names, request);
         }
 
-        if (!isJson) return new HttpResponse(200, Success.Bytes, result.Value);
         using var document = ReadDocument.Json(request.Key, result, consistency, request.Node.Names, request.ElapsedUs);
         return HttpResponse.Json(document.Finish());
     }

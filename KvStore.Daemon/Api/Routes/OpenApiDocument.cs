@@ -42,7 +42,8 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         json.WriteString("operationId", route.Id);
         json.WriteString("summary", route.Summary);
         var described = Array.FindAll(route.Parameters, parameter => parameter.IsOnlyDescribed);
-        var lines = described.Select(parameter => $"Header {parameter.Name}: {parameter.Meaning}.");
+        var lines = described.Select(
+            parameter => $"{(parameter.IsHeader ? "Header" : "Parameter")} {parameter.Name}: {parameter.Meaning}.");
         if (described.Length > 0) json.WriteString("description", string.Join('\n', lines));
         json.WriteStartArray("parameters");
         if (route.HasKey) WriteParameter(new Parameter("key", "the key, 1 to 4,096 bytes") { IsRequired = true }, "path");

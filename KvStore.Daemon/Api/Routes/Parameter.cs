@@ -11,6 +11,9 @@ internal record Parameter(string Name, string Meaning)
     /// </summary>
     public bool IsOnlyDescribed { get; init; }
 
+    /// <summary>Whether the route only checks that its value is one of <see cref="Words"/>.</summary>
+    public bool IsIgnored { get; init; }
+
     /// <summary>Its type in JSON Schema.</summary>
     public string Type { get; init; } = "string";
 
@@ -18,6 +21,14 @@ internal record Parameter(string Name, string Meaning)
     public string[] Words { get; init; } = [];
 
     public bool IsRequired { get; init; }
+
+    /// <summary>Returns it for another method of the same path. Some programs have one URL for all methods.</summary>
+    public Parameter AsIgnored() => this with
+    {
+        Meaning = "ignored, so that one URL serves reads and writes",
+        IsIgnored = true,
+        IsOnlyDescribed = true,
+    };
 }
 
 /// <summary>A parameter whose text stands for a value.</summary>

@@ -22,6 +22,10 @@ internal static class Parameters
     public static readonly Parameter<WriteMode> Write =
         OneOf("write", "the consistency; default strong", ("strong", WriteMode.Strong), ("fast", WriteMode.Fast));
 
+    public static readonly Parameter<bool> IsJson = OneOf(
+        "format", "raw returns the value alone, and json a document; default raw, unless Accept prefers JSON",
+        ("raw", false), ("json", true));
+
     public static readonly Parameter<TimeSpan> Wait =
         Duration("wait", "how long to wait for another ETag than that of If-None-Match, at most 5m; without that header, any is new", 0, 300_000);
 

@@ -25,6 +25,8 @@ internal static class WriteRoutes
         Parameters.Timeout,
     ];
 
+    private static readonly Parameter[] s_ofGet = [Parameters.Read.AsIgnored(), Parameters.IsJson.AsIgnored()];
+
     public static Success[] Applied { get; } = [new(200, "the write was applied", (Success.Json, [WriteDocument.Schema]))];
 
     private static Success[] Stored => [Applied[0] with { Headers = [("ETag", "the record's new revision")] }];
@@ -34,7 +36,7 @@ internal static class WriteRoutes
         Parameters =
         [
             Parameters.Ttl, s_expiresAt, Parameters.Lease with { Meaning = "attach the key to this lease; the key needs the {hash tag} of its name" },
-            Parameters.Write, .. s_common,
+            Parameters.Write, .. s_common, .. s_ofGet,
         ],
         Body = (Success.Bytes, "the value, at most 16 MiB"),
         MaxBodyBytes = Limits.ValueBytes,
@@ -45,7 +47,7 @@ internal static class WriteRoutes
         "DELETE", "/v1/keys/{key}", "delete", "Deletes a key. An absent key is no error.",
         request => ConditionalWrite.ApplyAsync(request, new WriteOperation(WriteKind.Delete, request.Key)))
     {
-        Parameters = [Parameters.Write, .. s_common],
+        Parameters = [Parameters.Write, .. s_common, .. s_ofGet],
         Successes = Applied,
     };
 

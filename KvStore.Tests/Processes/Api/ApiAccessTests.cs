@@ -30,7 +30,8 @@ internal sealed class ApiAccessTests
         using var api = _cluster.Client();
         string[] headers = field is null ? [] : [$"Authorization: {field}"];
         foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json"]).Concat(["GET /metrics", "GET /status.json", "GET /clusterz"]))
-            (await api.SendAsync(request, null, headers)).Expect(401).Headers["WWW-Authenticate"].ShouldStartWith("Bearer");
+            (await api.SendAsync(request, null, headers)).Expect(401).Headers["WWW-Authenticate"]
+                .ShouldBe("Basic realm=\"kvd\", Bearer realm=\"kvd\"");
         foreach (var request in (string[])["GET /", "GET /livez", "GET /v1/openapi.json"]) (await api.SendAsync(request, null, headers)).Expect(200);
     }
 
@@ -99,7 +100,8 @@ internal sealed class ApiAccessTests
         using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[0]}", handler: handler);
         (await api.SendAsync("PUT /v1/keys/shop/basic", "v")).Expect(200);
         foreach (var header in (string[])["Sec-Fetch-Site: none", "User-Agent: Mozilla/5.0 (KHTML, like Gecko)"])
-            (await api.SendAsync("GET /v1/whoami", null, header)).Expect(401);
+            (await api.SendAsync("GET /v1/whoami", null, header)).Expect(401).Headers["WWW-Authenticate"]
+                .ShouldBe("Bearer realm=\"kvd\"");
     }
 
     [Test]

@@ -247,6 +247,51 @@ internal sealed class ApiDataTests
         Task<ApiReply> GetAsync(string rest) => _api.SendAsync($"GET /v1/keys{rest}", null, $"Accept: {accepted}");
     }
 
+    [TestCase("read=quorum")]
+    [TestCase("read=nearest&write=strong&format=raw")]
+    public async Task One_URL_reads_writes_and_deletes_a_key(string query)
+    {
+        var url = $"/v1/keys/one-url?{query}";
+        (await _api.SendAsync($"PUT {url}", query)).Expect(200)["achieved"].ShouldBe("strong");
+        await Eventually.HoldsAsync(async () => (await _api.SendAsync($"GET {url}")).Text == query);
+        (await _api.SendAsync($"DELETE {url}")).Expect(200)["existed"].ShouldBe("True");
+    }
+
+    [TestCase("PUT", "read=strong")]
+    [TestCase("DELETE", "format=xml")]
+    [TestCase("GET", "write=quorum")]
+    public async Task An_ignored_parameter_must_still_be_valid(string method, string query) =>
+        (await _api.SendAsync($"{method} /v1/keys/ignored?{query}")).Expect(400)["message"].ShouldContain("must be");
+
+    [TestCase("[{\"targets\":[]}]\n", "application/json", "application/json")]
+    [TestCase("[]", null, "application/octet-stream")]
+    [TestCase("[]", "*/*", "application/octet-stream")]
+    [TestCase("[]", "application/json, text/plain, */*", "application/octet-stream")]
+    [TestCase("[]", "text/html, application/javascript", "application/octet-stream")]
+    [TestCase("", "application/json", "application/octet-stream")]
+    [TestCase("[] []", "application/json", "application/octet-stream")]
+    [TestCase("\"\u00ff\"", "application/json", "application/octet-stream")]
+    [TestCase("<script>alert(1)</script>", "text/html, application/json", "application/octet-stream")]
+    public async Task A_raw_value_is_called_JSON_only_if_it_is_and_the_client_prefers_that(
+        string value, string? accepted, string type)
+    {
+        (await _api.SendAsync("PUT /v1/keys/typed", Encoding.Latin1.GetBytes(value))).Expect(200);
+        var accept = accepted is null ? "" : $"Accept: {accepted}\r\n";
+        foreach (var method in (string[])["GET", "HEAD"])
+        {
+            foreach (var condition in (string[])["", "If-None-Match: \"old\"\r\n"])
+            {
+                using var socket = await _api.BeginAsync($"{method} /v1/keys/typed?format=raw&wait=1m HTTP/1.1\r\n"
+                    + $"Host: x\r\nConnection: close\r\n{accept}{condition}\r\n");
+                var response = await ApiClient.ReadToEndAsync(socket);
+                response.ShouldContain($"Content-Type: {type}\r\n");
+                response.ShouldContain($"Content-Length: {value.Length}\r\n");
+                response.ShouldContain("X-Content-Type-Options: nosniff\r\n");
+                response.ShouldEndWith($"\r\n\r\n{(method == "GET" ? value : "")}");
+            }
+        }
+    }
+
     [TestCase("POST /v1/add/old", "", 200)]
     [TestCase("PUT /v1/keys/older", "", 200)]
     [TestCase("PUT /v1/keys/older", "a body", 400)]
