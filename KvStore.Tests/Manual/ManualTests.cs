@@ -49,6 +49,17 @@ public sealed partial class ManualTests
     public void The_shared_recipe_creates_the_token_of_a_guide(string page, string command) =>
         new HowTo(page).Credentials().ShouldContain(command);
 
+    /// <summary>By default, etcdctl asks port 2379 of its own host, where kvd may listen instead of etcd.</summary>
+    [Test]
+    public void Each_script_tells_etcdctl_which_store_to_ask()
+    {
+        var calls = Directory.GetFiles(Path.Combine(SourceFiles.Root, "docs"), "*.md", SearchOption.AllDirectories)
+            .SelectMany(page => BlocksOf(File.ReadAllText(page), "sh")).SelectMany(block => block.Split('\n'))
+            .Where(line => line.Contains("etcdctl ", StringComparison.Ordinal)).ToList();
+        calls.ShouldNotBeEmpty();
+        calls.Where(line => !line.Contains("etcdctl --endpoints ", StringComparison.Ordinal)).ShouldBeEmpty();
+    }
+
     [Test]
     public void Cited_pages_exist()
     {

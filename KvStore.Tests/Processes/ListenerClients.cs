@@ -20,10 +20,14 @@ internal static class ListenerClients
         public EtcdClient Etcd(int node = 0) => new(cluster.EtcdUrl(node));
 
         /// <summary>Runs a script of the docs as on the host of the first node, and returns its output.</summary>
+        /// <remarks>It has only the variables of a fresh login, so the docs must set each other one.</remarks>
         public string RunAsOperator(string directory, string script)
         {
             var host = $$"""sudo() { "$@"; }; kvctl() { command kvctl --endpoints '{{cluster.Nodes[0].LocalSocket}}' "$@"; }; cd '{{directory}}'""";
-            using var shell = new BackgroundProcess("bash", "-eo", "pipefail", "-c", $"{host}\n{script}");
+            const string login = """
+                exec env -i PATH="$PATH" DOTNET_ROOT="$DOTNET_ROOT" LANG=C.UTF-8 HOME="$0" bash -eo pipefail -c "$1"
+                """;
+            using var shell = new BackgroundProcess("bash", "-c", login, directory, $"{host}\n{script}");
             var result = shell.End();
             result.ExitCode.ShouldBe(0, result.ToString());
             return result.Out.Trim();

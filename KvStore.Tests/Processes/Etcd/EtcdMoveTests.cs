@@ -32,7 +32,7 @@ internal sealed class EtcdMoveTests
         using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
         var (page, url) = (new HowTo("move-from-etcd.md"), cluster.EtcdUrl(1, "https"));
 
-        cluster.RunAsOperator(_directory, $"export ETCDCTL_ENDPOINTS={source.Url}\n{page["copy.sh"]}");
+        cluster.RunAsOperator(_directory, page["stores.sh"].Replace("http://old1:2379", source.Url) + page["copy.sh"]);
         var read = $"etcdctl --endpoints {url} --cacert ca.pem --user \"shop:$secret\" get --prefix /shop/";
         cluster.RunAsOperator(_directory, page.Credentials() + page["login.sh"].Replace("https://host1:2379", url) + read)
             .ShouldBe("OK\n/shop/größe\ntwo\nlines\n/shop/motd\nhello");
@@ -61,7 +61,9 @@ internal sealed class EtcdMoveTests
         await etcd.SendAsync(Delete("k/old"));
         Run("exec 2>&1", "copy.sh").ShouldMatch("not in the input: .*k/old");
         Run("compare.sh", "echo status $?").ShouldBe("> [\"k/old\"]\nstatus 1");
-        for (var n = 0; n < 30; n++) await etcd.PutAsync("k/a");
+        await kvd.SendAsync(Delete("k/old"));
+        for (var n = 0; n < 30; n++) await etcd.PutAsync("k/a", "\0\n");
+        Run("compare.sh", "echo status $?").ShouldMatch(@"^revision \d+ is not above \d+\nstatus 1$");
         using var running = (await kvd.WatchAsync(Watch("other"))).Stream;
         await MoveAsync(etcd, kvd, "empty.sh", "copy.sh");
         await kvd.PutAsync("other", "still watched");
@@ -92,13 +94,12 @@ internal sealed class EtcdMoveTests
             Run($"{(store == kvd ? "on_kvd" : "on_etcd")} lock job printenv ETCD_LOCK_REV"),
             CultureInfo.InvariantCulture);
 
-        // A step is a script of the how-to, or a command. Only copy.sh takes its endpoint from the environment.
+        // A step is a script of the how-to, or a command.
         string Run(params string[] steps)
         {
             var (page, reference) = (new HowTo("move-from-etcd.md"), new HowTo("../reference/etcd-move.md"));
             var scripts = steps.Prepend("stores.sh").Select(step =>
-                step == "copy.sh" ? $"(export ETCDCTL_ENDPOINTS={source.Url}\n{page[step]})"
-                : step == "leased.sh" || step.StartsWith("back-", StringComparison.Ordinal) ? reference[step]
+                step == "leased.sh" || step.StartsWith("back-", StringComparison.Ordinal) ? reference[step]
                 : step.EndsWith(".sh", StringComparison.Ordinal) ? page[step]
                 : step);
             return cluster.RunAsOperator(_directory, string.Join('\n', scripts)

@@ -79,7 +79,7 @@ internal sealed class PatroniTests
 
         primary.Order("pause", "--wait");
         foreach (var member in _members) member.StopPatroni();
-        Run($"export ETCDCTL_ENDPOINTS={etcd.Url}\n{new HowTo("run-patroni.md")["move.sh"]}");
+        Run(new HowTo("run-patroni.md")["move.sh"].Replace("http://old1:2379", etcd.Url));
         foreach (var member in new[] { replica, primary }) member.Start(_store);
         Eventually.Holds(() => Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "{etcd}/service/main/leader").Out.Trim() == primary.Name);
         primary.Order("resume", "--wait");
