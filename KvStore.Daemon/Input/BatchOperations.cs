@@ -103,7 +103,8 @@ internal static class BatchOperations
         {
             WriteKind.Add => WriteOperation.AddWithin(key, value is { } number ? AmountOf(number) : 1, bounds.Min, bounds.Max),
             _ when bounds != default => throw new FormatException("only an add has \"min\" or \"max\""),
-            WriteKind.Put => new WriteOperation(known, key, JsonFields.RequiredValue(value is { } bytes ? JsonFields.Bytes(bytes) : null)),
+            WriteKind.Put => new WriteOperation(
+                known, key, JsonFields.RequiredValue(value is { } bytes ? JsonFields.Bytes(bytes) : null, key)),
             _ when value is not null || ttlMs != 0 =>
                 throw new FormatException($"a {(known == WriteKind.Check ? "check" : "delete")} has neither \"value\" nor \"ttl\""),
             WriteKind.Check when condition == WriteCondition.None =>

@@ -11,6 +11,8 @@ namespace KvStore.Daemon.Input;
 /// </summary>
 internal static class JsonFields
 {
+    private const int NamedBytes = 100;
+
     public static string Text(JsonProperty field) =>
         field.Value.ValueKind == JsonValueKind.String ? field.Value.GetString()! : throw new FormatException($"\"{field.Name}\" must be a string");
 
@@ -33,15 +35,26 @@ internal static class JsonFields
             ? bytes
             : throw new FormatException($"\"{field.Name}\" is not a string in base64");
 
-    public static byte[] RequiredKey(byte[]? key) =>
-        key is { Length: > 0 and <= Limits.KeyBytes }
-            ? key
-            : throw new FormatException(key is null ? "\"key\" is missing" : $"a key has 1 to {Limits.KeyBytes} bytes");
+    public static byte[] RequiredKey(byte[]? key) => key?.Length switch
+    {
+        null => throw new FormatException("\"key\" is missing"),
+        0 => throw new FormatException($"a key has 1 to {Limits.KeyBytes} bytes"),
+        > Limits.KeyBytes =>
+            throw new FormatException($"a key has 1 to {Limits.KeyBytes} bytes, but {Named(key)} has {key.Length}"),
+        _ => key,
+    };
 
-    public static byte[] RequiredValue(byte[]? value) =>
-        value is { Length: <= Limits.ValueBytes }
-            ? value
-            : throw new FormatException(value is null ? "\"value\" is missing" : $"a value has at most {Limits.ValueBytes} bytes");
+    public static byte[] RequiredValue(byte[]? value, byte[] key) => value?.Length switch
+    {
+        null => throw new FormatException("\"value\" is missing"),
+        > Limits.ValueBytes => throw new FormatException(
+            $"a value has at most {Limits.ValueBytes} bytes, but that of {Named(key)} has {value.Length}"),
+        _ => value,
+    };
+
+    /// <summary>The beginning of a key, in quotes. A line number does not help if all records are in one line.</summary>
+    public static string Named(ReadOnlySpan<byte> key) =>
+        key.Length <= NamedBytes ? $"'{KeyText.Display(key)}'" : $"'{KeyText.Display(key[..NamedBytes])}...'";
 
     /// <param name="known">The fields that there are.</param>
     public static FormatException Unknown(JsonProperty field, string known) => new($"unknown field \"{Shown(field.Name)}\": {known}");

@@ -13,6 +13,9 @@ public static partial class Limits
     public const int ValueBytes = 16 << 20;
     public const int BatchOperations = 1000;
 
+    /// <summary>The largest write of the etcd listener: etcd's default for --max-request-bytes.</summary>
+    internal const int EtcdRequestBytes = 3 << 19;
+
     /// <summary>Keys and values of one write request together.</summary>
     public const int BatchBytes = 16 << 20;
 

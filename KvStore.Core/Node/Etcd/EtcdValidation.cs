@@ -11,8 +11,7 @@ public readonly record struct KeyAccess(KeyRange Keys, bool Writes);
 /// <summary>Checks what a call may not be, whatever is stored, and lists the keys that it names.</summary>
 public sealed class EtcdValidation
 {
-    /// <summary>etcd's default for --max-request-bytes.</summary>
-    public const int MaxRequestBytes = 3 << 19;
+    public const int MaxRequestBytes = Limits.EtcdRequestBytes;
 
     /// <summary>etcd's default for --max-txn-ops. A nested transaction has what its parents leave over.</summary>
     private const int MaxOperations = 128;

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Data.Input;
 using KvStore.Daemon.Ctl.Data.Queries;
+using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
@@ -133,6 +134,12 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
         {
             context.Say($"kvctl: a restore into a new cluster would continue at revision {restored}, below the "
                 + "input's. After a restore, raise it by importing {\"header\":{\"revision\":NUMBER}}");
+        }
+
+        foreach (var key in export.Oversized)
+        {
+            context.Say("kvctl: etcd's clients cannot write this value again, because the listener refuses writes "
+                + $"above {Limits.EtcdRequestBytes} bytes: {KeyEncoding.ForShell(key.ToArray())}");
         }
 
         if (IsQuiet) return null;

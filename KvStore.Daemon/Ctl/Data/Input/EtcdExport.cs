@@ -3,6 +3,7 @@ using System.Text.Json;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data.Input;
 
@@ -10,6 +11,7 @@ namespace KvStore.Daemon.Ctl.Data.Input;
 internal sealed class EtcdExport
 {
     private readonly HashSet<ulong> _keyHashes = [];
+    private readonly List<ReadOnlyMemory<byte>> _oversized = [];
 
     /// <summary>Whether the input had a header or a record of etcd.</summary>
     public bool IsPresent { get; private set; }
@@ -23,6 +25,9 @@ internal sealed class EtcdExport
     public long Revision { get; private set; }
 
     public long LeasedKeys { get; private set; }
+
+    /// <summary>The stored keys whose records are too large for a put through the etcd listener.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> Oversized => _oversized;
 
     /// <summary>What all stored keys without a lease begin with. Null if there are none.</summary>
     public ReadOnlyMemory<byte>? CommonPrefix { get; private set; }
@@ -39,7 +44,7 @@ internal sealed class EtcdExport
         AddRevision(revision);
     }
 
-    public void AddRecord(ReadOnlyMemory<byte> key, JsonElement record, bool isLeased)
+    public void AddRecord(ReadOnlyMemory<byte> key, int valueBytes, JsonElement record, bool isLeased)
     {
         var created = Valid(EtcdNumber.Of(record, "create_revision"u8));
         LastOrigin = new EtcdOrigin(created, Valid(EtcdNumber.Of(record, "version"u8)));
@@ -51,9 +56,13 @@ internal sealed class EtcdExport
             return;
         }
 
+        if (PutBytes(key.Length - EtcdKeys.Prefix.Length, valueBytes) > Limits.EtcdRequestBytes) _oversized.Add(key);
         _keyHashes.Add(XxHash3.HashToUInt64(key.Span));
         CommonPrefix = RecordedCommand.CommonPrefix(CommonPrefix ?? key, key);
     }
+
+    /// <summary>The size of a put near the limit. Protobuf adds a tag and a length to it, its key and its value.</summary>
+    private static int PutBytes(int keyBytes, int valueBytes) => 4 + (keyBytes < 128 ? 2 : 3) + keyBytes + 4 + valueBytes;
 
     private void AddRevision(long revision)
     {

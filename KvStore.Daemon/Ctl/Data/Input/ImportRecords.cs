@@ -183,7 +183,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         }
 
         var put = Put(key, value);
-        Export?.AddRecord(put.Key, record, isLeased);
+        Export?.AddRecord(put.Key, value.Length, record, isLeased);
         _hasEtcdValue |= value.Length > 0;
         if (!isLeased) return put;
         Leased++;
@@ -217,8 +217,14 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     private WriteOperation Put(byte[]? key, byte[]? value)
     {
         key = JsonFields.RequiredKey(key);
-        if (prefix.Length + key.Length > Limits.KeyBytes) throw new FormatException($"with --prefix, the key has more than {Limits.KeyBytes} bytes");
-        return new WriteOperation(WriteKind.Put, prefix.Length == 0 ? key : [.. prefix, .. key], JsonFields.RequiredValue(value));
+        if (prefix.Length + key.Length > Limits.KeyBytes)
+        {
+            throw new FormatException(
+                $"with --prefix, the key has more than {Limits.KeyBytes} bytes: {JsonFields.Named(key)}");
+        }
+
+        value = JsonFields.RequiredValue(value, key);
+        return new WriteOperation(WriteKind.Put, prefix.Length == 0 ? key : [.. prefix, .. key], value);
     }
 
     private static ulong ExpiryOf(JsonElement time)

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Framework.Input;
 
@@ -32,6 +33,7 @@ internal static class KeyPrefix
     public static string? OpenEndOf(byte[] prefix, IEnumerable<byte[]> keys)
     {
         if (!EndsWithinName(prefix)) return null;
+        if (EtcdKeys.Prefix.SequenceEqual(prefix)) return "the prefix '{etcd}' covers all keys of the etcd listener";
         var longer = keys.FirstOrDefault(key => key.Length > prefix.Length && IsInName(key[prefix.Length]));
         var example = longer is null ? "" : $", such as '{KeyText.Display(longer)}'";
         return $"the prefix '{KeyText.Display(prefix)}' ends within a name, so it also covers longer names{example}";

@@ -174,6 +174,39 @@ internal sealed class EtcdImportTests
         (await _gateway.RunAsync("put", "{etcd}k/t", "v", "--ttl", "1h")).Code.ShouldBe(ExitCode.Done);
     }
 
+    [TestCase(4_102, 1, "", "has 4102")]
+    [TestCase(4_091, 1, "--plan", "with --prefix")]
+    [TestCase(50, Limits.ValueBytes + 1, "", "a value has at most")]
+    public async Task A_record_that_is_too_large_is_named(int keyBytes, int valueBytes, string options, string cause)
+    {
+        var run = await ImportAsync(ExportWith("k/long".PadRight(keyBytes, 'x'), valueBytes), options);
+        run.Code.ShouldNotBe(ExitCode.Done);
+        run.Error.ShouldContain(cause);
+        run.Error.ShouldContain("'k/longxxx");
+        run.Error.Length.ShouldBeLessThan(1_000);
+    }
+
+    [Test]
+    public async Task A_value_that_the_listener_would_not_write_again_is_named(
+        [Values("", "-q", "--plan")] string options, [Values(0, 1)] int excess)
+    {
+        var put = new EtcdCall { Put = Put("k/big", new string('v', 1 << 20)) };
+        var fitting = EtcdValidation.MaxRequestBytes - (put.CalculateSize() - (1 << 20));
+        var run = await ImportAsync(ExportWith("k/big", fitting + excess), options);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Error.Contains("k/big", StringComparison.Ordinal).ShouldBe(excess > 0, run.Error);
+        run.Error.ShouldNotContain("k/a");
+    }
+
+    [Test]
+    public async Task The_deletion_of_the_whole_keyspace_says_what_it_covers()
+    {
+        _etcd.Write("k/old");
+        var run = await _gateway.RunAsync("delete", "--prefix", "{etcd}", "--yes");
+        run.Error.ShouldStartWith("kvctl: the prefix '{etcd}' covers all keys of the etcd listener\n");
+        (run.Code, Stored.Count).ShouldBe((ExitCode.Done, 0));
+    }
+
     [TestCase(Export, "other/")]
     [TestCase("{'key':'k/a','value':'1'}", "{etcd}")]
     public async Task Other_imports_leave_the_history_alone(string input, string prefix)
@@ -182,6 +215,9 @@ internal sealed class EtcdImportTests
         var run = await ImportAsync(input, prefix: prefix);
         (run.Code, run.Error, _etcd.History("k/*", from: 1).Compacted).ShouldBe((ExitCode.Done, "", 0));
     }
+
+    private static string ExportWith(string key, int valueBytes) => Export.Replace(
+        B, $"{{'key':'{Bytes(key).ToBase64()}','value':'{Convert.ToBase64String(new byte[valueBytes])}'}}");
 
     private void Use(EtcdCluster etcd) => (_etcd, _gateway) = (etcd, new SimGateway(etcd.Cluster));
 
