@@ -97,11 +97,11 @@ need_dotnet_tool() {
   [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
 }
 
-# need_from_conda PROGRAM VERSIONS: out/tools/PROGRAM/bin/PROGRAM, from conda-forge.
+# need_from_conda PROGRAM VERSIONS [PACKAGE]: out/tools/PROGRAM/bin/PROGRAM, from conda-forge.
 need_from_conda() {
   [[ ! -x out/tools/$1/bin/$1 ]] || return 0
   command -v micromamba > /dev/null || fail "please install micromamba, or put $1$2 in out/tools/$1/bin"
-  micromamba create -y -q -p "$PWD/out/tools/$1" --override-channels -c conda-forge "$1$2" > /dev/null
+  micromamba create -y -q -p "$PWD/out/tools/$1" --override-channels -c conda-forge "${3:-$1}$2" > /dev/null
 }
 
 # Debian 12's has no S3 server, and uploads in another way.
@@ -124,6 +124,7 @@ need_slow_test_tools() {
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
   need_or_skip need_current_rclone
+  need_or_skip need_from_conda tofu '>=1.11' opentofu
   need_client_bundlers
   need_or_skip need_client_linters
   need_or_skip need_manual_tools
@@ -137,6 +138,7 @@ need_slow_test_tools() {
   need_or_skip need dnsmasq --no-install-recommends dnsmasq-base
   need_or_skip need go --no-install-recommends golang-go
   need_or_skip need adduser adduser
+  need_or_skip need ansible-playbook --no-install-recommends ansible-core
   need_or_skip need gunicorn --no-install-recommends gunicorn
   need_or_skip need npm --no-install-recommends npm
   need_or_skip need lintian --no-install-recommends lintian
