@@ -52,7 +52,7 @@ internal static class JsonFields
         _ => value,
     };
 
-    /// <summary>The beginning of a key, in quotes. A line number does not help if all records are in one line.</summary>
+    /// <summary>The beginning of a key, in quotes. An input may have all its records in one line.</summary>
     public static string Named(ReadOnlySpan<byte> key) =>
         key.Length <= NamedBytes ? $"'{KeyText.Display(key)}'" : $"'{KeyText.Display(key[..NamedBytes])}...'";
 

@@ -101,11 +101,15 @@ internal static class GetRoute
     }
 
     /// <summary>The length of a JSON document depends on the bytes of the value, so it is left out (RFC 9110, section 9.3.2).</summary>
-    private static HttpResponse HeadOf(in ReadResult result, string tag, string type, bool isJson) => new(200, type, default)
+    private static HttpResponse HeadOf(in ReadResult result, string tag, string type, bool isJson)
     {
-        IsBodyOmitted = true,
-        Headers = [.. HeadersOf(result, tag), ("Content-Length", isJson ? null : $"{result.OmittedBytes + result.Value.Length}")],
-    };
+        var length = isJson ? null : $"{result.OmittedBytes + result.Value.Length}";
+        return new(200, type, default)
+        {
+            IsBodyOmitted = true,
+            Headers = [.. HeadersOf(result, tag), ("Content-Length", length)],
+        };
+    }
 
     private static HttpResponse DocumentOf(ApiRequest request, in ReadResult result, ReadConsistency consistency)
     {

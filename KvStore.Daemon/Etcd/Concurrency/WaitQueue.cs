@@ -112,7 +112,7 @@ internal sealed class WaitQueue(EtcdBackend node, EtcdExchange exchange, QueueCa
         }
     }
 
-    /// <summary>A waiter becomes the owner by a read, which a token may still make without its right to write.</summary>
+    /// <summary>A waiter becomes the owner by a read, which needs no right to write.</summary>
     private void RequireWriteRight(LeaderKey place, ByteString? value)
     {
         var write = calls.Reclaim(place, value);

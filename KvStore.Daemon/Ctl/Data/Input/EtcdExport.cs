@@ -61,8 +61,9 @@ internal sealed class EtcdExport
         CommonPrefix = RecordedCommand.CommonPrefix(CommonPrefix ?? key, key);
     }
 
-    /// <summary>The size of a put near the limit. Protobuf adds a tag and a length to it, its key and its value.</summary>
-    private static int PutBytes(int keyBytes, int valueBytes) => 4 + (keyBytes < 128 ? 2 : 3) + keyBytes + 4 + valueBytes;
+    /// <summary>The size of a large put. It, its key and its value each have a tag and a length.</summary>
+    private static int PutBytes(int keyBytes, int valueBytes) =>
+        4 + (keyBytes < 128 ? 2 : 3) + keyBytes + 4 + valueBytes;
 
     private void AddRevision(long revision)
     {
