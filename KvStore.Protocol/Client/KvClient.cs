@@ -303,7 +303,12 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     {
         var (scan, deadline) = (new OtherRequest(FrameType.Scan, request.Encode, isRepeatable: true), DeadlineOf(timeout));
         await EnsureConnectedAsync(deadline, Outcome.None, cancellation).ConfigureAwait(false);
-        return await _runner.RunAsync(scan, ScanReply.Decode, Target.AnyNode, deadline, default, cancellation).ConfigureAwait(false);
+
+        // One partition has all keys of a hash tag. Another node would forward the request, and copy the page.
+        var target = KeyPartition.TagOf(request.Prefix.Span).Length < request.Prefix.Length
+            ? new Target(_router.PartitionOf(request.Prefix.Span), request.Consistency != ReadConsistency.Nearest)
+            : Target.AnyNode;
+        return await _runner.RunAsync(scan, ScanReply.Decode, target, deadline, default, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>

@@ -19,22 +19,4 @@ internal sealed record ListingFilter(ReadOnlyMemory<byte> Delimiter = default, R
         !Delimiter.IsEmpty && key[prefixBytes..].IndexOf(Delimiter.Span) is >= 0 and var at
             ? key[..(prefixBytes + at + Delimiter.Length)]
             : default;
-
-    /// <summary>Filters records of several nodes, some of which may not know listings.</summary>
-    /// <param name="records">In key order.</param>
-    public List<ScanRecord> Select(List<ScanRecord> records, int prefixBytes)
-    {
-        if (ListsAll) return records;
-        var listed = new List<ScanRecord>();
-        var common = ReadOnlySpan<byte>.Empty;
-        foreach (var record in records)
-        {
-            var key = record.Key.Span;
-            if ((!common.IsEmpty && key.StartsWith(common)) || !Admits(key, prefixBytes)) continue;
-            common = CommonPrefixOf(key, prefixBytes);
-            listed.Add(common.IsEmpty ? record : record with { Value = default });
-        }
-
-        return listed;
-    }
 }

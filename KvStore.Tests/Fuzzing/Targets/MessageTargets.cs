@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Requests.Data;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
@@ -77,6 +78,7 @@ internal static class MessageTargets
         Target("message-Write-check", ["WriteRequestView.Check", "WriteRequestView.First"], Valid("Write"), CheckWrite),
         Target("message-Get-check", ["GetRequestView.Check", "GetRequestView.First"], Valid("Get"), CheckGet),
         Target("message-Scan-check", ["ScanRequest.Check"], Valid("Scan"), b => [CodeOf(ScanRequest.Decode(b.Span).Check())]),
+        Target("message-ScanReply-share", ["EncodedShare.Of"], OneShare, MergeShare),
         Target("message-Changes-check", ["ChangesRequest.Check"], Valid("Changes"), b => [CodeOf(ChangesRequest.Decode(b.Span).Check())]),
         Target("message-WriteReply-single", [$"{nameof(WriteReply)}.{nameof(WriteReply.DecodeSingle)}"], OneResult, ReadOneResult),
         Target("message-WriteReply-atomic", [$"{nameof(WriteReply)}.{nameof(WriteReply.DecodeAtomic)}"], EqualResults, ReadEqualResults),
@@ -93,6 +95,16 @@ internal static class MessageTargets
             Refuses = [typeof(WireException)],
             RoundTrips = roundTrips,
         };
+
+    private static byte[] OneShare(Random random) => RandomMessages.Bytes(
+        output => ScanReply.Encode(output, ScanReply.Decode(Valid("ScanReply")(random)) with { More = false }));
+
+    private static byte[] MergeShare(ReadOnlyMemory<byte> body)
+    {
+        using var share = EncodedShare.Of(body.Span);
+        var scan = new ScanRequest { Listing = new ListingFilter(Delimiter: "/"u8.ToArray()) };
+        return RandomMessages.Bytes(output => MergedRecords.Write(output, scan, [share], end: null));
+    }
 
     private static Func<Random, byte[]> Valid(string name) => RandomMessages.All.Single(message => message.Name == name).Make;
 

@@ -27,8 +27,6 @@ internal sealed class GatheredPage : ScatterGather
     /// <summary>How often a listing is read at most. Each reading can pass 200,000 further deleted records.</summary>
     private const int MaxReadings = 16;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> s_byBytes = Comparer<ReadOnlyMemory<byte>>.Create((a, b) => a.Span.SequenceCompareTo(b.Span));
-
     private readonly ScanRequest _scan;
     private readonly long _startedNs;
     private ScanRange _range;
@@ -36,7 +34,7 @@ internal sealed class GatheredPage : ScatterGather
     /// <summary>The only partition that can have such keys. Null if all can.</summary>
     private PartitionId? _only;
     private ReadConsistency _consistency;
-    private ScanPage?[] _shares = [];
+    private EncodedShare?[] _shares = [];
 
     /// <summary>The shares from which it is known that a record is the first, without their records.</summary>
     private ScanPage[] _earlier = [];
@@ -71,7 +69,7 @@ internal sealed class GatheredPage : ScatterGather
     protected override void Take(int position, in Answer answer)
     {
         var refusal = Keep(answer);
-        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !share.Cursor.IsEmpty))
+        if (refusal is null && answer.TryRead(FrameType.ScanReply, EncodedShare.Of, out var share))
             _shares[position] = share;
         else Interlocked.CompareExchange(ref _error, refusal ?? answer.Error, null);
     }
@@ -104,7 +102,7 @@ internal sealed class GatheredPage : ScatterGather
 
     private void Send(Dictionary<NodeId, PartitionSet> shares)
     {
-        _shares = new ScanPage?[shares.Count];
+        _shares = new EncodedShare?[shares.Count];
         Expect(shares.Count);
         using var rental = SpareBuffers.Rent(out var body);
         var position = 0;
@@ -140,6 +138,20 @@ internal sealed class GatheredPage : ScatterGather
     protected override void End()
     {
         ForgetAnswers();
+        EncodedShare[] shares = [.. _shares.OfType<EncodedShare>()];
+        _shares = [];
+        try
+        {
+            Finish(shares);
+        }
+        finally
+        {
+            foreach (var share in shares) share.Dispose();
+        }
+    }
+
+    private void Finish(EncodedShare[] encoded)
+    {
         var isNewlyOld = _error?.Code == KvError.InvalidRequest && _scan.Listing is not null && !_hasOldNode;
         _hasOldNode |= isNewlyOld;
         var isTransient = isNewlyOld || IsTransient(_error);
@@ -148,31 +160,30 @@ internal sealed class GatheredPage : ScatterGather
         var error = isTransient && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;
         if (isTransient && !Coordinator.IsLeaving && IsOpen && ThisNode.NowNs + PauseNs < Context.DeadlineNs)
         {
-            _shares = [];
             Continue(PauseNs, Begin);
             return;
         }
 
         if (error is null)
         {
-            ScanPage[] shares = [.. _earlier, .. _shares.Select(share => share!)];
-            var cut = shares.Where(share => share.More).MinBy(share => share.Cursor, s_byBytes);
-            var page = Merge(shares, cut is null ? _end : cut.Cursor);
-            if (cut is not null && IsWorthAnotherReading(page, cut.Cursor))
+            ScanPage[] shares = [.. _earlier, .. encoded.Select(share => share.Summary)];
+            var cut = shares.Where(share => share.More).MinBy(share => share.Cursor, MergedRecords.KeyOrder);
+            using var rental = SpareBuffers.Rent(out var buffer);
+            var records = MergedRecords.Write(buffer, _scan, encoded, cut is null ? _end : cut.Cursor);
+            if (cut is not null && IsWorthAnotherReading(records, cut.Cursor))
             {
                 _short = (_short.Count + 1, cut.Cursor);
                 Begin();
                 return;
             }
 
-            if (page.Records.Count == 0 && cut is { IsTooLarge: true })
+            if (records.Count == 0 && cut is { IsTooLarge: true })
             {
                 ReadAlone(cut.Cursor, shares);
                 return;
             }
 
-            using var rental = SpareBuffers.Rent(out var buffer);
-            ScanReply.Encode(buffer, page);
+            ScanReply.Encode(buffer, Summary(shares, records.Cursor));
             Context.Reply(FrameType.ScanReply, buffer.Written);
         }
         else Context.Reply(error);
@@ -184,11 +195,10 @@ internal sealed class GatheredPage : ScatterGather
     /// A listing is read again from its start, because its rest would be of another moment. Each node may then fill the
     /// whole page, and skips the deleted records that it has passed before.
     /// </summary>
-    private bool IsWorthAnotherReading(ScanPage page, ReadOnlyMemory<byte> cut) =>
+    private bool IsWorthAnotherReading(MergedRecords records, ReadOnlyMemory<byte> cut) =>
         _scan.Listing is not null && !IsSearch && _end is null && _short.Count + 1 < MaxReadings
-        && page.Records.Count < _scan.LimitRecords
-        && page.Records.Sum(record => (long)record.Key.Length + record.Value.Length) < _scan.LimitBytes / 5 * 4
-        && s_byBytes.Compare(cut, _short.Cut) > 0
+        && records.Count < _scan.LimitRecords && records.Bytes < _scan.LimitBytes / 5 * 4
+        && MergedRecords.KeyOrder.Compare(cut, _short.Cut) > 0
         && ThisNode.NowNs - _startedNs < (Context.DeadlineNs - _startedNs) / 3;
 
     /// <summary>Whether an error is transient.</summary>
@@ -230,47 +240,24 @@ internal sealed class GatheredPage : ScatterGather
     /// </summary>
     private void ReadAlone(ReadOnlyMemory<byte> key, ScanPage[] shares)
     {
-        _earlier = [.. shares.Select(share => share with { Records = [], More = false, Cursor = default })];
+        _earlier = [.. shares.Select(share => share with { More = false, Cursor = default })];
         _end = key;
         _range = _range with { End = [.. key.Span, 0] };
         _only = ThisNode.Topology.PartitionOf(key.Span);
         Begin();
     }
 
-    /// <param name="shares">The shares of all nodes.</param>
-    /// <param name="end">Where a share was cut short, if one was. Nothing is known beyond it, so the page ends there at the latest.</param>
-    private ScanPage Merge(ScanPage[] shares, ReadOnlyMemory<byte>? end)
+    /// <summary>Returns the page without its records.</summary>
+    private ScanPage Summary(ScanPage[] shares, ReadOnlyMemory<byte> cursor) => new()
     {
-        var records = shares.SelectMany(share => share.Records).ToList();
-        records.Sort((a, b) => s_byBytes.Compare(a.Key, b.Key));
-        if (end is { } cut) records.RemoveAll(record => s_byBytes.Compare(record.Key, cut) > 0);
-
-        // The record at which a share has stopped may not have been read.
-        if (end is not null && records is [.., var last]) end = last.Key;
-        if (_scan.Listing is { } filter) records = filter.Select(records, _scan.Prefix.Length);
-        long bytes = 0;
-        var count = 0;
-        foreach (var record in records)
-        {
-            bytes += record.Key.Length + record.Value.Length;
-            if (count > 0 && (count >= _scan.LimitRecords || bytes > _scan.LimitBytes))
-            {
-                end = records[count - 1].Key;
-                break;
-            }
-
-            count++;
-        }
-
-        return new ScanPage
-        {
-            Records = records.GetRange(0, count),
-            More = end is not null,
-            Achieved = shares.Any(share => share.Achieved == ReadConsistency.Nearest) ? ReadConsistency.Nearest : _scan.Consistency,
-            Detached = shares.Any(share => share.Detached),
-            StalenessMs = shares.Any(share => share.StalenessMs is null) ? null : shares.Max(share => share.StalenessMs),
-            Served = [.. shares.SelectMany(share => share.Served).DistinctBy(server => server.Node)],
-            Cursor = end is { } key ? ScanCursor.After(_scan, key.Span) : default(ReadOnlyMemory<byte>),
-        };
-    }
+        Records = [],
+        More = !cursor.IsEmpty,
+        Achieved = shares.Any(share => share.Achieved == ReadConsistency.Nearest)
+            ? ReadConsistency.Nearest
+            : _scan.Consistency,
+        Detached = shares.Any(share => share.Detached),
+        StalenessMs = shares.Any(share => share.StalenessMs is null) ? null : shares.Max(share => share.StalenessMs),
+        Served = [.. shares.SelectMany(share => share.Served).DistinctBy(server => server.Node)],
+        Cursor = cursor,
+    };
 }
