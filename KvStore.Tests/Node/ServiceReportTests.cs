@@ -112,15 +112,15 @@ internal sealed class ServiceReportTests
     {
         var table = new ReportTable(startedMs: -60_000);
         Add(table, "shop", Reports.Of(1, "m/")).ShouldBeTrue();
-        var kept = Enumerable.Range(1, 5_000).Count(id => Add(table, "flood", Reports.Of(id, $"{"az"[id % 2]}/{id}")));
-        kept.ShouldBeInRange(3_000, 4_000);
+        var kept = Enumerable.Range(1, 20_000).Count(id => Add(table, "flood", Reports.Of(id, $"{"az"[id % 2]}/{id}")));
+        kept.ShouldBeInRange(12_000, 16_000);
         Add(table, "flood", Reports.Of(1, "z/1") with { Sequence = 2, Reason = new string('x', 300) }).ShouldBeTrue();
         Add(table, "shop", Reports.Of(2, "m/")).ShouldBeTrue();
 
-        table.TakeBatch().CountBy(received => received.Token).ShouldAllBe(token => token.Value >= 2 && token.Value < 200);
+        table.TakeBatch().CountBy(received => received.Token).ShouldAllBe(token => token.Value >= 2 && token.Value < 600);
         Read("m/", 0).Reports.Count.ShouldBe(2);
         Read("m/", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Complete);
-        Read("z/4001/x", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Dropping);
+        Read("z/19001/x", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Dropping);
         Read("z/", ServiceReport.SilentAfterMs + 1).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Complete);
 
         table.Expire(ReportTable.RetentionMs, isRevoked: _ => false);
@@ -141,6 +141,17 @@ internal sealed class ServiceReportTests
         Add(table, "new", first with { Process = first.Process with { Id = 3, StartedMs = 70_000 }, TimeMs = 70_000 });
         table.Expire(ServiceReport.SilentAfterMs + 1, token => isRevoked && token == "old");
         string.Join(", ", table.Read(1, [], 0).Reports.Select(one => $"{one.Token} {one.Report.Process.Id}")).ShouldBe(left);
+    }
+
+    [Test]
+    public void Two_further_tokens_keep_their_whole_budgets_after_a_flood()
+    {
+        var table = new ReportTable(0);
+        var kept = "abcd".Select(token =>
+            Enumerable.Range(1, 20_000).Count(id => Add(table, $"{token}", Reports.Of(id, "a/")))).ToList();
+        kept[0].ShouldBeGreaterThan(12_000);
+        kept[1..3].ShouldAllBe(count => count > 3_000 && count < 4_000);
+        kept[3].ShouldBeLessThan(3);
     }
 
     [Test]

@@ -45,6 +45,27 @@ internal sealed class ReportingTests : ServiceFixture
     }
 
     [Test]
+    public void A_service_has_one_connection_to_each_node()
+    {
+        Put("a/A", "1");
+        Put("b/B", "1");
+        using var service = Start(
+            "exec", "--env", $"{Prefix}a/", "--env", $"{Prefix}b/", "--restart-on-change", "--trial", "1s",
+            "--rolling", $"turn-{Prefix}", "--", "sh", "-c", "echo start; exec sleep 600");
+        service.Prints("start\n");
+        Shows("current: ");
+        var sockets = new DirectoryInfo($"/proc/{service.Id}/fd").GetFiles().Select(fd => fd.LinkTarget).ToHashSet();
+
+        // A table that changes while it is read may repeat a line.
+        var remotes = Directory.GetFiles("/proc/net", "tcp*").SelectMany(File.ReadLines)
+            .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .Where(fields => sockets.Contains($"socket:[{fields[9]}]")).DistinctBy(fields => fields[9])
+            .Select(fields => fields[2]).ToList();
+        remotes.ShouldNotBeEmpty();
+        remotes.ShouldBeUnique();
+    }
+
+    [Test]
     [Slow]
     public void Exec_rejects_values_and_is_current_after_their_undo()
     {

@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.ServiceReports.Runtime;
 /// dropped, and never evicts another one. One caller at a time.
 /// </summary>
 /// <param name="startedMs">Since when the node receives reports.</param>
-/// <param name="tokenBytes">The memory for the reports of one token.</param>
+/// <param name="tokenBytes">The budget of one token.</param>
 internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
 {
     public const long RetentionMs = 15 * 60_000;
@@ -16,8 +16,11 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
     /// <summary>How many tokens can exhaust their budgets. All their reports still fit into one frame.</summary>
     private const int Budgets = 6;
 
+    /// <summary>A token may exceed its budget while all reports take no more than so many budgets.</summary>
+    private const int SharedBudgets = 4;
+
     /// <summary>The most that a batch has of one token, so that a flood does not fill the links between nodes.</summary>
-    private const int BatchBytes = 64 << 10;
+    private const int BatchBytes = 256 << 10;
 
     private readonly Dictionary<string, Account> _accounts = [];
     private long _bytes;
@@ -33,7 +36,7 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
 
         // The last eighth is for the reasons of known processes.
         var (growth, limit) = (BytesOf(received) - BytesOf(known), known is null ? tokenBytes / 8 * 7 : tokenBytes);
-        if (account.Bytes + growth > limit || _bytes + growth > Budgets * limit)
+        if (growth > 0 && _bytes + growth > (account.Bytes + growth > limit ? SharedBudgets : Budgets) * limit)
         {
             foreach (var (source, _) in received.Report.Sources) account.Dropped.Add(source.Prefix, nowMs);
             return false;

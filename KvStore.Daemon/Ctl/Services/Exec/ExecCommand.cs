@@ -64,17 +64,16 @@ internal sealed class ExecCommand : CtlCommand
 
         if (prefixes.Contains("")) context.Say("kvctl: --env is empty, so it covers all keys");
         byte[][] keys = [.. prefixes.Select(RawArguments.ToBytes)];
-        if (!restarts) return await RunProgramAsync(parse, keys, reporter: null, context);
+        if (!restarts) return await RunProgramAsync(parse, keys, run: null, context);
         ServiceSource[] sources = [.. keys.Select(prefix => new ServiceSource(prefix))];
         _ = RollingOption.KeyOf(parse.GetValue(_rolling), sources);
         _ = HealthCheck.Of(parse.GetValue(_check), context);
-        return await ReportedRun.RunAsync(
-            sources, context, reporter => RunProgramAsync(parse, keys, reporter, context));
+        return await ReportedRun.RunAsync(sources, context, run => RunProgramAsync(parse, keys, run, context));
     }
 
-    /// <param name="reporter">Null without --restart-on-change.</param>
+    /// <param name="run">Null without --restart-on-change.</param>
     private async Task<int> RunProgramAsync(
-        ParseResult parse, byte[][] prefixes, ServiceReporter? reporter, CtlContext context)
+        ParseResult parse, byte[][] prefixes, ReportedRun? run, CtlContext context)
     {
         var command = context.Settings.Child!.Checked(context.Streams.Environment);
         var environment = new CommandEnvironment(prefixes, parse.GetValue(_allowed) ?? [], parse.GetValue(_mapNames))
@@ -86,19 +85,19 @@ internal sealed class ExecCommand : CtlCommand
         using var status = new ServiceStatus(context);
 
         // Without restarts, kvctl will not be there to see the end of a trial.
-        var trial = reporter is null ? TimeSpan.Zero : parse.GetValue(_trial) ?? s_usualTrial;
+        var trial = run is null ? TimeSpan.Zero : parse.GetValue(_trial) ?? s_usualTrial;
         var choice = new ValueChoice(trial, Random.Shared) { HasCheck = parse.GetValue(_check) is not null };
         var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
         try
         {
-            reporter?.Report(new(ServiceState.Behind, Digests: null, "it is starting"));
+            run?.Reporter.Report(new(ServiceState.Behind, Digests: null, "it is starting"));
             await OfferFirstValuesAsync(parse, supply, status, context);
-            if (reporter is not null) return await SuperviseAsync(parse, command, supply, status, reporter, context);
+            if (run is not null) return await SuperviseAsync(parse, command, supply, status, run, context);
         }
         catch (KvException) when (choice.Standing(TimeSpan.Zero) is { State: ServiceState.Rejected } refusal)
         {
             // The report of the exit must name the refused records.
-            reporter?.Report(refusal);
+            run?.Reporter.Report(refusal);
             throw;
         }
         finally
@@ -132,17 +131,17 @@ internal sealed class ExecCommand : CtlCommand
     }
 
     private async Task<int> SuperviseAsync(
-        ParseResult parse, ChildCommand command, ValueSupply supply, ServiceStatus status, ServiceReporter reporter,
+        ParseResult parse, ChildCommand command, ValueSupply supply, ServiceStatus status, ReportedRun run,
         CtlContext context)
     {
         var followers = supply.Environment.Prefixes.Select(prefix =>
-            new RecordFollower(prefix, new(), parse.GetValue(_settle), status, context, supply.Fallback));
+            new RecordFollower(prefix, new(), parse.GetValue(_settle), status, run.Client, context, supply.Fallback));
         await using var watches = new FollowerGroup([.. followers], context.Interrupted);
         using var wakeup = new Wakeup();
         await using var turn = RollingOption.KeyOf(parse.GetValue(_rolling), sources: []) is { } key
-            ? new TurnKeeper(key, reporter, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context)
+            ? new TurnKeeper(key, run, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context)
             : null;
-        var restarter = new Restarter(command, supply, watches, wakeup, reporter, context)
+        var restarter = new Restarter(command, supply, watches, wakeup, run.Reporter, context)
         {
             Turn = turn,
             Check = HealthCheck.Of(parse.GetValue(_check), context),

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
@@ -25,6 +26,7 @@ internal sealed class TurnKeeper : IAsyncDisposable
     private readonly IReadOnlyList<ServiceSource> _sources;
     private readonly Turn _turn;
     private readonly Action _changed;
+    private readonly SharedClient _shared;
     private readonly CtlContext _context;
     private readonly Task _following;
     private Task _writing = Task.CompletedTask;
@@ -37,8 +39,10 @@ internal sealed class TurnKeeper : IAsyncDisposable
     private string? _saidWait;
 
     /// <param name="changed">Is called on another thread when <see cref="Step"/> may have work.</param>
-    public TurnKeeper(byte[] key, ServiceReporter service, TimeSpan trial, Action changed, CtlContext context)
+    public TurnKeeper(byte[] key, ReportedRun run, TimeSpan trial, Action changed, CtlContext context)
     {
+        var service = run.Reporter;
+        _shared = run.Client;
         (_key, _sources, _changed, _context) = (key, service.Sources, changed, context.Until(_stop.Token));
         _turn = new Turn(key, TurnRecord.OfThis(service.Process), trial, Random.Shared);
         _following = Task.Run(FollowAsync);
@@ -100,7 +104,6 @@ internal sealed class TurnKeeper : IAsyncDisposable
     {
         await _stop.CancelAsync();
         await Task.WhenAll(_following, _writing);
-        if (_client is not null) await _client.DisposeAsync();
         _stop.Dispose();
     }
 
@@ -151,7 +154,7 @@ internal sealed class TurnKeeper : IAsyncDisposable
     /// <returns>Why the token may not write the key. Otherwise it ends only by an exception.</returns>
     private async Task<string?> WatchAsync(CancellationToken round)
     {
-        var client = _client ??= await _context.ConnectToAllAsync();
+        var client = _client ??= await _shared.ConnectAsync(_stop.Token);
         if (await _context.OwnTokenAsync(client) is { } token
             && !(token.Allows(AccessRole.Write) && token.Covers(_key, writes: true)))
             return $"the token may not write '{ServiceStatus.Text(_key)}'; run: {RemedyFor(token)}";

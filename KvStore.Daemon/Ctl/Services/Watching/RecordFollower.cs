@@ -42,13 +42,13 @@ internal sealed class RecordFollower : IAsyncDisposable
     /// <param name="settle">How long the records must stay unchanged: the value of <see cref="SettleOption"/>.</param>
     /// <param name="fallback">With one, a retired cluster key and the refusal of a new cluster are outages.</param>
     public RecordFollower(
-        byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, CtlContext context,
-        FallbackFile? fallback = null)
+        byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, SharedClient client,
+        CtlContext context, FallbackFile? fallback = null)
     {
         _fallback = fallback;
         (_settle, _status, _context) = (settle ?? TimeSpan.FromMilliseconds(UsualSettleMs), status, context);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
-        _following = FollowAsync(prefix, options, _stop.Token);
+        _following = FollowAsync(client, prefix, options, _stop.Token);
     }
 
     /// <summary>
@@ -131,7 +131,7 @@ internal sealed class RecordFollower : IAsyncDisposable
     }
 
     /// <summary>Keeps <see cref="_latest"/> current. It waits for the cluster without a limit, because a service may start first.</summary>
-    private async Task FollowAsync(byte[] prefix, WatchOptions options, CancellationToken stop)
+    private async Task FollowAsync(SharedClient shared, byte[] prefix, WatchOptions options, CancellationToken stop)
     {
         try
         {
@@ -139,7 +139,7 @@ internal sealed class RecordFollower : IAsyncDisposable
             {
                 try
                 {
-                    await using var client = await _context.Until(stop).ConnectToAllAsync();
+                    var client = await shared.ConnectAsync(stop);
                     await foreach (var update in client.WatchAsync(prefix, options with { After = _latest }, stop))
                         Take(update);
                 }

@@ -7,22 +7,22 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
 
-/// <summary>Gives a command that follows records its reporter, and reports how it ends.</summary>
-internal static class ReportedRun
+/// <summary>Gives a command that follows records its reporter and its client, and reports how it ends.</summary>
+internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client)
 {
     /// <param name="run">Returns the exit status. It reports a failed exit itself. This method reports exceptions.</param>
     public static async Task<int> RunAsync(
-        IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ServiceReporter, Task<int>> run)
+        IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ReportedRun, Task<int>> run)
     {
         var words = context.Settings.Child!.Words;
         var inner = Innermost(words);
+        await using var client = new SharedClient(context);
         var reporter = new ServiceReporter(
-            stop => context.Until(stop).ConnectToAllAsync(), ProgramOf(inner[0]), sources,
-            inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
+            client.ConnectAsync, ProgramOf(inner[0]), sources, inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
         context.Warn(reporter.Problem);
         try
         {
-            var code = await run(reporter);
+            var code = await run(new ReportedRun(reporter, client));
             await reporter.EndAsync(ServiceState.Stopped);
             return code;
         }

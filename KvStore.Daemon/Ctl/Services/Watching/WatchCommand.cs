@@ -81,16 +81,16 @@ internal sealed class WatchCommand : CtlCommand
             return ExitCode.Done;
         }
 
-        return await ReportedRun.RunAsync([source], context, async reporter =>
+        return await ReportedRun.RunAsync([source], context, async run =>
         {
             var found = command.Checked(context.Streams.Environment);
             using var status = new ServiceStatus(context);
-            await using var watch =
-                new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
+            await using var watch = new FollowerGroup(
+                [new RecordFollower(prefix, options, settle, status, run.Client, context)], context.Interrupted);
             using var wakeup = new Wakeup();
             await using var turn =
-                turnKey is null ? null : new TurnKeeper(turnKey, reporter, TimeSpan.Zero, wakeup.Set, context);
-            await new ChangeRunner(found, watch, turn, wakeup, reporter, context).RunAsync();
+                turnKey is null ? null : new TurnKeeper(turnKey, run, TimeSpan.Zero, wakeup.Set, context);
+            await new ChangeRunner(found, watch, turn, wakeup, run.Reporter, context).RunAsync();
             return ExitCode.Done;
         });
     }

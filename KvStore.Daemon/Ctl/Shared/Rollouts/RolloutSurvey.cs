@@ -32,7 +32,9 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
         while (!document.Verdict.IsFinal && Stopwatch.GetElapsedTime(began) < time)
         {
             if (context.Streams.ErrorIsTerminal) status.Say(document.Progress);
-            await Task.Delay(s_pause, interrupted);
+
+            // Each question makes every node send all its reports.
+            await Task.Delay(Math.Clamp(document.Verdict.Services.Count / 1_000, 1, 8) * s_pause, interrupted);
             document = await AskAsync();
         }
 
