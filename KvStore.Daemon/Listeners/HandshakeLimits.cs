@@ -47,6 +47,31 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         return known.Hosts.CallerAt(remote);
     }
 
+    /// <summary>Whether a new client must be refused, so that those before it finish. It then backs off.</summary>
+    public bool TryShed(IPEndPoint remote)
+    {
+        var (host, isMember) = CallerAt(remote);
+        lock (_gate)
+        {
+            if (isMember || !_pending.IsCongestedFor(host, NowMs)) return false;
+        }
+
+        NoteDropped(1);
+        return true;
+    }
+
+    /// <inheritdoc cref="PendingHandshakes{T}.OnQueued"/>
+    public void OnQueued(IDisposable connection)
+    {
+        lock (_gate) _pending.OnQueued(connection);
+    }
+
+    /// <inheritdoc cref="PendingHandshakes{T}.OnServed"/>
+    public void OnServed(IDisposable connection)
+    {
+        lock (_gate) _pending.OnServed(connection, NowMs);
+    }
+
     /// <summary>Whether a host may open another connection. A host at its limit may only replace those that have been silent for a while.</summary>
     public bool MayConnect(IPEndPoint remote)
     {
@@ -95,9 +120,9 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     /// <summary>Counts a new connection until <see cref="End"/>.</summary>
     public void Begin(IDisposable connection, IPEndPoint? remote)
     {
-        var host = CallerAt(remote).Host;
+        var (host, isMember) = CallerAt(remote);
         List<IDisposable> evicted;
-        lock (_gate) evicted = _pending.Enter(connection, host, NowMs);
+        lock (_gate) evicted = _pending.Enter(connection, host, NowMs, isMember);
         Drop(evicted);
     }
 

@@ -96,7 +96,8 @@ internal sealed class Listener : IDisposable
         uint? localUser;
         try
         {
-            if (socket.RemoteEndPoint is IPEndPoint remote && !_handshakes.MayConnect(FrameConnection.PlainAddressOf(remote)))
+            if (socket.RemoteEndPoint is IPEndPoint given && FrameConnection.PlainAddressOf(given) is var remote
+                && (_handshakes.TryShed(remote) || !_handshakes.MayConnect(remote)))
             {
                 socket.Dispose();
                 return;

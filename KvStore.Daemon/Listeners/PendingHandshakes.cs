@@ -20,6 +20,18 @@ internal sealed class PendingHandshakes<T>
 
     private const long SilentMs = 1_000;
 
+    /// <summary>A client gives up after 2 s. A handshake that has waited longer than this is probably wasted.</summary>
+    private const long LongWaitMs = 500;
+
+    /// <summary>Fewer handshakes are no congestion, however long they wait.</summary>
+    private const int MinCongestion = 32;
+
+    /// <summary>A host with more connections than this is no part of a crowd.</summary>
+    private const int Few = 8;
+
+    /// <summary>The connections that wait for the first step of their TLS handshake, the oldest first.</summary>
+    private readonly LinkedList<Entry> _queued = [];
+
     private readonly Dictionary<T, Entry> _entries = [];
 
     /// <summary>Each host's connections, the oldest first.</summary>
@@ -46,11 +58,33 @@ internal sealed class PendingHandshakes<T>
     public List<T> TakeSilent(ulong host, long nowMs) =>
         Take(_hosts.GetValueOrDefault(host, []).Where(entry => entry.IsSilent(nowMs)), nowMs);
 
+    /// <summary>
+    /// Whether a host's new connection would wait for its first step in vain, or push out one that has waited. That is
+    /// not so if another host has many more, because hosts take turns.
+    /// </summary>
+    public bool IsCongestedFor(ulong host, long nowMs) =>
+        (_queued.Count >= Max / 2 || (_queued.Count >= MinCongestion && nowMs - _queued.First().SinceMs > LongWaitMs))
+        && _hosts.Values.Max(own => own.Count) <= MaxOfHost - RoomFor(host) + Few;
+
+    /// <summary>The ClientHello has arrived, and waits for this node.</summary>
+    public void OnQueued(T connection)
+    {
+        if (_entries.TryGetValue(connection, out var entry)) entry.Place ??= _queued.AddLast(entry);
+    }
+
+    /// <summary>This node computes the first step of the handshake.</summary>
+    public void OnServed(T connection, long nowMs)
+    {
+        if (!_entries.TryGetValue(connection, out var entry)) return;
+        Dequeue(entry);
+        entry.ServedMs = nowMs;
+    }
+
     /// <summary>Adds a connection, and returns those that are evicted for it. The caller closes them.</summary>
-    public List<T> Enter(T connection, ulong host, long nowMs)
+    public List<T> Enter(T connection, ulong host, long nowMs, bool isMember = false)
     {
         var evicted = Count < Max ? [] : Take(VictimsAt(nowMs).Take(EvictionBatch), nowMs);
-        var entered = _entries[connection] = new Entry(connection, host, nowMs);
+        var entered = _entries[connection] = new Entry(connection, host, nowMs) { IsMember = isMember };
         if (!_hosts.TryAdd(host, [entered])) _hosts[host].Add(entered);
         return evicted;
     }
@@ -83,6 +117,7 @@ internal sealed class PendingHandshakes<T>
     public ulong? Leave(T connection)
     {
         if (!_entries.Remove(connection, out var entry)) return null;
+        Dequeue(entry);
         _hosts[entry.Host].Remove(entry);
         if (_hosts[entry.Host].Count == 0) _hosts.Remove(entry.Host);
         return entry.Host;
@@ -95,8 +130,18 @@ internal sealed class PendingHandshakes<T>
     {
         var idle = _entries.Values.Where(entry => entry.IsIdle(nowMs)).ToList();
         if (idle.Count > 0) return idle.OrderByDescending(entry => _hosts[entry.Host].Count);
-        return _hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!
-            .OrderByDescending(entry => (entry.IsSilent(nowMs), entry.SinceMs));
+        var most = _hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!;
+        if (most.Count > Few) return most.OrderByDescending(entry => (entry.IsSilent(nowMs), entry.SinceMs));
+
+        // In a crowd of hosts, those go for which this node has done least. A member's connection may be a peer's.
+        return _entries.Values.GroupBy(entry => (entry.IsMember, entry.StageAt(nowMs))).MinBy(group => group.Key)!
+            .OrderBy(entry => entry.Place is null ? entry.SinceMs : -entry.SinceMs);
+    }
+
+    private void Dequeue(Entry entry)
+    {
+        if (entry.Place is { } place) _queued.Remove(place);
+        entry.Place = null;
     }
 
     /// <summary>A graceful close may take a second. New connections get none, so a flood cannot pile them up.</summary>
@@ -105,6 +150,14 @@ internal sealed class PendingHandshakes<T>
         var taken = entries.ToList();
         taken.ForEach(entry => Leave(entry.Connection));
         return taken.ConvertAll(entry => entry.IsIdle(nowMs) ? entry.Graceful! : entry.Connection);
+    }
+
+    private enum Stage
+    {
+        Stalled,
+        Unread,
+        Queued,
+        Served,
     }
 
     private sealed class Entry(T connection, ulong host, long sinceMs)
@@ -120,6 +173,17 @@ internal sealed class PendingHandshakes<T>
         public bool SpeaksTls { get; set; }
 
         public T? Graceful { get; set; }
+
+        public bool IsMember { get; init; }
+
+        public LinkedListNode<Entry>? Place { get; set; }
+
+        public long? ServedMs { get; set; }
+
+        public Stage StageAt(long nowMs) => Place is not null ? Stage.Queued
+            : nowMs - (ServedMs ?? SinceMs) > SilentMs ? Stage.Stalled
+            : ServedMs is null ? Stage.Unread
+            : Stage.Served;
 
         public bool IsSilent(long nowMs) => (!SpeaksTls || Graceful is not null) && nowMs - SinceMs > SilentMs;
 

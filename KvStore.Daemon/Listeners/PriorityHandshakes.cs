@@ -25,5 +25,8 @@ internal sealed class PriorityHandshakes(IScheduler scheduler, IClock clock) : I
         return _quota.TryBegin(host: 0, clock.BootTimeNs) ? _pool : null;
     }
 
+    /// <summary>Returns the share of a handshake of which nothing was computed.</summary>
+    public void Return() => _quota.Finish(host: 0);
+
     public void Dispose() => _pool.Dispose();
 }

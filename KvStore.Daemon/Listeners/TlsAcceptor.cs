@@ -46,6 +46,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         }
         finally
         {
+            if (turns == 0 && pool != _pool) _priority.Return();
             if (timeout.IsCancellationRequested && !isClosed()) limits.Handshakes.NoteDropped(1);
             if (turns == 0 && limits.Handshakes.Clock.BootTimeNs - queuedNs > LongWaitNs) limits.Handshakes.ExcuseTls(host);
         }
@@ -53,8 +54,9 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         async Task TurnAsync()
         {
             queuedNs ??= limits.Handshakes.Clock.BootTimeNs;
-            await pool.TurnAsync(remote, isMember, isClosed);
-            turns++;
+            if (turns == 0) limits.Handshakes.OnQueued(counted);
+            await pool.TurnAsync(remote, isMember, isClosed, hasBegun: turns > 0);
+            if (turns++ == 0) limits.Handshakes.OnServed(counted);
         }
     }
 

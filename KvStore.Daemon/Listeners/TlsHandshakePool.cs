@@ -17,10 +17,11 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads, bool i
     public static int DefaultThreads => Math.Clamp(Environment.ProcessorCount / 2, 1, 8);
 
     /// <summary>Completes on one of the threads, where the caller runs until its next await. Cancelled if the connection is closed by then.</summary>
-    /// <param name="isMember">The members' hosts get half of all handshakes, however many other hosts call.</param>
-    public async Task TurnAsync(IPEndPoint? remote, bool isMember, Func<bool> isClosed)
+    /// <param name="isMember">The members' hosts get a third of all turns, however many other hosts call.</param>
+    /// <param name="hasBegun">The later steps of a handshake do not wait behind the first steps of others.</param>
+    public async Task TurnAsync(IPEndPoint? remote, bool isMember, Func<bool> isClosed, bool hasBegun = false)
     {
-        var isOpen = await _pool.SwitchTo(isMember ? 1UL : 0UL, ClientAddress.Of(remote).Host);
+        var isOpen = await _pool.SwitchTo(isMember ? 1UL : hasBegun ? 2UL : 0UL, ClientAddress.Of(remote).Host);
         if (!isOpen || isClosed()) throw new OperationCanceledException();
     }
 

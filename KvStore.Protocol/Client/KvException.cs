@@ -42,6 +42,9 @@ public sealed class KvException : Exception
     /// <summary>Whether the server at the address does not have the cluster key.</summary>
     public bool HasOtherKey { get; init; }
 
+    /// <summary>Whether the server has accepted the connection, and closed it within the handshake.</summary>
+    internal bool WasClosedEarly { get; init; }
+
     /// <summary>The replicas that were needed and did not take part.</summary>
     public IReadOnlyList<MissingNode> Missing { get; init; } = [];
 

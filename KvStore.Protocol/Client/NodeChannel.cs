@@ -50,6 +50,9 @@ internal sealed class NodeChannel : IDisposable
 
     public bool HasOpenConnection => _connections.Any(connection => connection is { IsOpen: true });
 
+    /// <summary>The time until a connection may be tried again.</summary>
+    public long BackOffMs => Math.Max(0, Volatile.Read(ref _notBeforeMs) - Deadline.NowMs);
+
     /// <summary>Whether a connection is open, or one may be tried now.</summary>
     public bool IsUsable => Volatile.Read(ref _notBeforeMs) <= Deadline.NowMs || Ready() is not null;
 
@@ -122,6 +125,14 @@ internal sealed class NodeChannel : IDisposable
         {
             return (null, new KvException(KvError.Cancelled, "cancelled before it was sent"));
         }
+    }
+
+    /// <summary>Begins to replace a lost connection. Returns false if it has one, or has never had one.</summary>
+    public bool TryReconnect()
+    {
+        if (Ack is null || HasOpenConnection) return false;
+        if (BackOffMs == 0) _ = OpenAsync();
+        return true;
     }
 
     /// <summary>Prefers other nodes for a while, because this one answers but is in no cluster.</summary>

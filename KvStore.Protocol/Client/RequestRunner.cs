@@ -84,9 +84,14 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
     public async ValueTask<T> RunOnceAsync<T>(ushort node, OtherRequest body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline)
     {
         var channel = router.ChooseMember(node);
-        var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default).ConfigureAwait(false);
+
+        // After a failback, all watches dial that member together. Until a handshake is done, another node forwards.
+        var detour = channel?.TryReconnect() == true ? router.AnyOpenConnection() : null;
+        var reply = await (detour?.SendAsync(body, decode, deadline, default, default)
+            ?? ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default))
+            .ConfigureAwait(false);
         if (reply.Ok) return reply.Value;
-        if (IsOutsideCluster(reply.Error)) channel!.PassBy();
+        if (detour is null && IsOutsideCluster(reply.Error)) channel!.PassBy();
         router.Refresh();
         throw ToException(reply, Outcome.None);
     }

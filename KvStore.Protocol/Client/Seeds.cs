@@ -5,21 +5,35 @@ namespace KvStore.Protocol.Client;
 /// <summary>The first contact with a cluster, through the endpoints that the client was given.</summary>
 internal static class Seeds
 {
-    /// <summary>Tries each endpoint once, in their order, until one answers.</summary>
+    /// <summary>
+    /// Tries the endpoints in their order, until one answers. A busy node closes handshakes, so such an endpoint is
+    /// tried again until the timeout.
+    /// </summary>
     /// <exception cref="KvException">None has answered.</exception>
     public static async Task ReachAnyAsync(IReadOnlyList<NodeChannel> seeds, TimeSpan timeout, CancellationToken cancellation)
     {
-        var failures = new List<KvException>();
-        foreach (var seed in seeds)
+        var (failures, deadline) = (new KvException[seeds.Count], Deadline.After(timeout));
+        for (List<int> left = [.. Enumerable.Range(0, seeds.Count)]; ;)
         {
-            var (connection, failure) = await seed.ConnectAsync(Deadline.After(timeout), cancellation).ConfigureAwait(false);
+            foreach (var place in left)
+            {
+                var (seed, limit) = (seeds[place], failures[place] is null ? Deadline.After(timeout) : deadline);
+                var (connection, failure) = await seed.ConnectAsync(limit, cancellation).ConfigureAwait(false);
 
-            // An earlier endpoint may have connected meanwhile, after a slow DNS lookup.
-            if (connection is not null || seeds.Any(channel => channel.HasOpenConnection)) return;
-            failures.Add(failure ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once"));
+                // An earlier endpoint may have connected meanwhile, after a slow DNS lookup.
+                if (connection is not null || seeds.Any(channel => channel.HasOpenConnection)) return;
+                failures[place] = failure
+                    ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once");
+            }
+
+            left.RemoveAll(place => !failures[place].WasClosedEarly);
+            var pauseMs = left.Select(place => seeds[place].BackOffMs + 1).DefaultIfEmpty().Max();
+            var isRefused = failures.Any(failure => failure is { Code: not KvError.Unreachable, Retryable: false });
+            if (left.Count == 0 || isRefused || pauseMs >= deadline.RemainingMs) throw Combine([.. failures]);
+            await Task.Delay((int)pauseMs, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (cancellation.IsCancellationRequested)
+                throw new KvException(KvError.Cancelled, "cancelled while connecting");
         }
-
-        throw Combine(failures);
     }
 
     /// <summary>Returns why the last attempts to connect have failed, or null if none has. A request that meets a back-off does not learn the cause.</summary>

@@ -162,6 +162,8 @@ public static class Dialler
         {
             // A firewall refuses with the same error, and that may pass.
             Retryable = !(exception is SocketException { SocketErrorCode: SocketError.AccessDenied } && NodeAddress.IsPath(address)),
+            WasClosedEarly = !NodeAddress.IsPath(address)
+                && exception is IOException or SocketException { SocketErrorCode: SocketError.ConnectionReset },
         },
     };
 

@@ -67,10 +67,49 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
-    public void Among_hosts_with_one_connection_each_the_oldest_is_evicted()
+    public void In_a_crowd_the_least_advanced_are_evicted_and_never_a_member()
     {
-        for (var host = 0; host < 512; host++) _pendingHandshakes.Enter($"{host}", (ulong)host, host).ShouldBeEmpty();
-        _pendingHandshakes.Enter("another", 1_000, 512).ShouldBe(["0"]);
+        string[] stages = ["member", "served", "queued", "unread", "stalled"];
+        for (var host = 0; host < 512; host++)
+        {
+            var stage = stages[Math.Min(host / 100, 4)];
+            var (name, nowMs) = ($"{stage} {host}", stage is "stalled" or "member" ? 0 : 2_000);
+            _pendingHandshakes.Enter(name, (ulong)host, nowMs, isMember: stage == "member").ShouldBeEmpty();
+            if (stage is "served" or "queued" or "stalled") _pendingHandshakes.OnQueued(name);
+            if (stage is "served" or "stalled") _pendingHandshakes.OnServed(name, nowMs);
+        }
+
+        var evicted = Enumerable.Range(1_000, 412)
+            .SelectMany(host => _pendingHandshakes.Enter($"peer {host}", (ulong)host, 2_100, isMember: true));
+        evicted.Select(name => name.Split(' ')[0])
+            .ShouldBe([.. Enumerable.Repeat("stalled", 112), .. stages[1..4].Reverse().SelectMany(Hundred)]);
+
+        static IEnumerable<string> Hundred(string stage) => Enumerable.Repeat(stage, 100);
+    }
+
+    [TestCase(255, 500, false)]
+    [TestCase(256, 0, true)]
+    [TestCase(32, 501, true)]
+    [TestCase(31, 4_000, false)]
+    public void Many_handshakes_or_a_long_wait_are_a_congestion(int waiting, int nowMs, bool isCongested)
+    {
+        for (var host = 0; host < waiting; host++)
+        {
+            _pendingHandshakes.Enter($"{host}", (ulong)host, 0);
+            _pendingHandshakes.OnQueued($"{host}");
+        }
+
+        _pendingHandshakes.IsCongestedFor(1_000, nowMs).ShouldBe(isCongested);
+        _pendingHandshakes.OnServed("0", nowMs);
+        _pendingHandshakes.IsCongestedFor(1_000, nowMs).ShouldBeFalse();
+    }
+
+    [Test]
+    public void A_host_that_causes_a_congestion_locks_no_other_out()
+    {
+        Fill(host: 1, 256, speakTls: true);
+        foreach (var name in _pendingHandshakes.All.ToList()) _pendingHandshakes.OnQueued(name);
+        (_pendingHandshakes.IsCongestedFor(1, 900), _pendingHandshakes.IsCongestedFor(2, 900)).ShouldBe((true, false));
     }
 
     /// <summary>One each millisecond, from 0 on.</summary>

@@ -104,6 +104,9 @@ public sealed class StubNode : IAsyncDisposable
     /// <summary>Answer the handshake with this error and close.</summary>
     public KvError RefuseHandshake { get; set; }
 
+    /// <summary>Decides whether to answer a handshake. It may close the connection, or answer later.</summary>
+    public Func<StubConnection, bool> AnswersHandshake { get; set; } = _ => true;
+
     /// <summary>Whether the handler also gets the handshake and the pings.</summary>
     public bool HandlesAll { get; init; }
 
@@ -233,6 +236,7 @@ public sealed class StubNode : IAsyncDisposable
         {
             case FrameType.Hello when !HandlesAll:
                 LastHello = Hello.Decode(body.Span);
+                if (!AnswersHandshake(connection)) break;
                 if (SaysMore) connection.Send((FrameType)0x0f, 0, output => output.Write<byte>([1, 2, 3]));
                 if (RefuseHandshake != KvError.None) connection.Send(FrameType.Error, 0, new ErrorReply { Code = RefuseHandshake, Message = "no" }.Encode);
                 else connection.Send(FrameType.HelloAck, 0, output =>
