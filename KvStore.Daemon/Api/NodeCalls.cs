@@ -112,19 +112,28 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
 
     /// <summary>Reserves the memory for rendering keys and values as JSON, which may take six times their size.</summary>
     /// <param name="copies">How many copies of the JSON the caller makes.</param>
+    /// <param name="mayBeCompact">Whether the caller can set <see cref="DocumentWriter.IsCompact"/>.</param>
+    /// <returns>Whether it must set that, because the JSON would be too large otherwise.</returns>
     /// <exception cref="KvException">There is no memory for it now, or there never will be.</exception>
-    public async ValueTask ReserveJsonAsync(IEnumerable<ReadOnlyMemory<byte>> fields, long otherBytes, int copies)
+    public async ValueTask<bool> ReserveJsonAsync(
+        IEnumerable<ReadOnlyMemory<byte>> fields, long otherBytes, int copies, bool mayBeCompact = false)
     {
         var bytes = fields.Sum(field => (long)field.Length);
-        if (bytes + otherBytes <= SmallBytes) return;
+        if (bytes + otherBytes <= SmallBytes) return false;
         await LeaveLoopForAsync(bytes + otherBytes);
-        var needed = copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span)));
-        if (bytes + needed > Limits.ConnectionBytes - Limits.LargeFrameBytes)
+        var (needed, room) = (Needed(isCompact: false), Limits.ConnectionBytes - Limits.LargeFrameBytes - bytes);
+        var isCompact = mayBeCompact && needed > room;
+        if (isCompact) needed = Needed(isCompact);
+        if (needed > room)
             throw new KvException(KvError.TooLarge, "a value is too large for JSON")
             {
                 Advice = "read it with format=raw, and list with keys_only=true",
             };
         if (caller.Reservation?.TryAdd(needed) != true) throw ApiErrors.NoMemory();
+        return isCompact;
+
+        long Needed(bool isCompact) =>
+            copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span, isCompact)));
     }
 
     /// <summary>The first poll goes to this node, whose reply names the primaries.</summary>

@@ -20,7 +20,7 @@ internal sealed record ChangesDocument(ChangesRound Round, string Position)
     private static readonly Fields<PartitionChanges> s_partition = new Fields<PartitionChanges>()
         .Add("partition", Shape.Integer, news => news.Position.Partition, "its number")
         .Add("reset", Shape.Flag, news => news.BeginsListing, "whether the copy must first drop its records")
-        .Add("changes", s_change.List, news => news.Changes, "to be applied in this order");
+        .Add("changes", s_change.List, news => news.Changes, "the last one of each key");
 
     private static readonly Fields<ChangesDocument> s_fields = new Fields<ChangesDocument>()
         .Add("position", Shape.Text, all => all.Position, "the body of the next request")
@@ -34,7 +34,7 @@ internal sealed record ChangesDocument(ChangesRound Round, string Position)
     public static string JsonSchema() =>
         s_fields.JsonSchema(Schema, "In the HTTP API: the changes of a prefix since a position.");
 
-    public DocumentWriter Json() => s_fields.Json(Schema, this);
+    public DocumentWriter Json(bool isCompact = false) => s_fields.Json(Schema, this, isCompact);
 
     private static ReadOnlyMemory<byte>? ValueOf(KeyChange change) =>
         change.Kind == ChangeKind.Put ? change.Record.Value : default(ReadOnlyMemory<byte>?);

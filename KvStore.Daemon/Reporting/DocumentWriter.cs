@@ -30,6 +30,9 @@ internal sealed class DocumentWriter : IDisposable
 
     public Utf8JsonWriter Json { get; }
 
+    /// <summary>Whether long values are in base64 even if they are text, whose escapes may take more room.</summary>
+    public bool IsCompact { get; init; }
+
     /// <summary>Ends the document and gives its bytes, a line feed last.</summary>
     public ReadOnlyMemory<byte> Finish()
     {
@@ -93,10 +96,10 @@ internal sealed class DocumentWriter : IDisposable
         if (bytes.Length > SegmentBytes)
         {
             Json.Flush();
-            _ = _bytes.GetSpan((int)EstimateSize(bytes) + (8 * SegmentBytes));
+            _ = _bytes.GetSpan((int)EstimateSize(bytes, IsCompact) + (8 * SegmentBytes));
         }
 
-        var isText = Utf8.IsValid(bytes);
+        var isText = IsText(bytes, IsCompact);
         Json.WriteStartObject();
         Json.WritePropertyName(isText ? "utf8"u8 : "base64"u8);
         do
@@ -112,9 +115,9 @@ internal sealed class DocumentWriter : IDisposable
     }
 
     /// <summary>About how many bytes a key or a value takes in a document.</summary>
-    public static long EstimateSize(ReadOnlySpan<byte> bytes)
+    public static long EstimateSize(ReadOnlySpan<byte> bytes, bool isCompact = false)
     {
-        if (!Utf8.IsValid(bytes)) return (bytes.Length + 2L) / 3 * 4;
+        if (!IsText(bytes, isCompact)) return (bytes.Length + 2L) / 3 * 4;
         long size = bytes.Length;
 
         // A character of four bytes becomes two escapes.
@@ -154,6 +157,9 @@ internal sealed class DocumentWriter : IDisposable
             .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 
     public void Dispose() => Json.Dispose();
+
+    private static bool IsText(ReadOnlySpan<byte> bytes, bool isCompact) =>
+        !(isCompact && bytes.Length > SegmentBytes) && Utf8.IsValid(bytes);
 
     // The last millisecond of the year 9999, the end of what the calendar type holds.
     private const long MaxUnixMs = 253_402_300_799_999;

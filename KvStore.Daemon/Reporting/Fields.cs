@@ -41,9 +41,9 @@ internal sealed class Fields<T> : IEnumerable<Field>
 
     public void Write(DocumentWriter document, T source) => _write?.Invoke(document, source);
 
-    public DocumentWriter Json(string schema, T source)
+    public DocumentWriter Json(string schema, T source, bool isCompact = false)
     {
-        var document = new DocumentWriter(schema, ok: true);
+        var document = new DocumentWriter(schema, ok: true) { IsCompact = isCompact };
         Write(document, source);
         return document;
     }

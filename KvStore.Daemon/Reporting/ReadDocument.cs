@@ -8,9 +8,11 @@ internal static class ReadDocument
     public const string Schema = "kvd.read/1";
 
     public static DocumentWriter Json(
-        ReadOnlySpan<byte> key, in ReadResult result, ReadConsistency requested, NodeNames names, long elapsedUs)
+        ReadOnlySpan<byte> key, in ReadResult result, ReadConsistency requested, NodeNames names, long elapsedUs,
+        bool isCompact = false)
     {
-        var document = new DocumentWriter(Schema, ok: true).Bytes("key", key).Flag("found", result.Found);
+        var document = new DocumentWriter(Schema, ok: true) { IsCompact = isCompact }
+            .Bytes("key", key).Flag("found", result.Found);
         if (result.Found) document.Bytes("value", result.Value.Span);
         else document.Text("value", null);
         return document

@@ -11,9 +11,11 @@ internal static class ScanDocument
     /// <param name="page">The page the record came in: how it was read.</param>
     /// <param name="withValue">Values were asked for.</param>
     /// <param name="isLast">The scan stops at this record.</param>
-    public static DocumentWriter Json(in ScanRecord record, ScanPage page, ReadConsistency requested, bool withValue, bool isLast)
+    public static DocumentWriter Json(
+        in ScanRecord record, ScanPage page, ReadConsistency requested, bool withValue, bool isLast,
+        bool isCompact = false)
     {
-        var document = new DocumentWriter(Schema, ok: true).Bytes("key", record.Key.Span);
+        var document = new DocumentWriter(Schema, ok: true) { IsCompact = isCompact }.Bytes("key", record.Key.Span);
         if (withValue) document.Bytes("value", record.Value.Span);
         else document.Text("value", null);
         return document

@@ -63,12 +63,12 @@ internal sealed class ListingTests
     }
 
     [Test]
-    public void A_page_passes_256_large_folders()
+    public void Large_folders_fill_a_page()
     {
-        using var cluster = new SimCluster(1).Led();
-        Write(cluster, Enumerable.Range(0, 300 * 12).Select(i => Put($"{{t}}{i / 12:D3}/{i}", 0)));
-        var scan = new ScanRequest { Listing = new(Bytes("/")) };
-        PagesOf(cluster, scan).Select(page => page.Count).ShouldBe([257, 43]);
+        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MemTableBytes = 64 << 20 }).Led();
+        Write(cluster, Enumerable.Range(0, 10_100 * 12).Select(i => Put($"{{t}}{i / 12:D5}/{i}", 0)));
+        var scan = new ScanRequest { LimitRecords = 10_000, LimitBytes = 5 << 20, Listing = new(Bytes("/")) };
+        PagesOf(cluster, scan).Select(page => page.Count).ShouldBe([10_000, 100]);
     }
 
     private static byte[] Bytes(string text) => Encoding.Latin1.GetBytes(text);

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
+using System.Diagnostics;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Checksums;
@@ -32,25 +33,33 @@ internal static class ChangesRoute
         var (prefix, partitions) = (request.Bytes(Parameters.Prefix) ?? [], request.Calls.Topology.PartitionCount);
         var seed = Crc32C.Append(Crc32C.Of(prefix), BitConverter.GetBytes(partitions));
         var round = new ChangesRound(prefix, partitions, PositionsIn(request.Body.Span.Trim(" \r\n"u8), seed));
-        while (round.TakePolls() is [_, ..] polls)
-            await Task.WhenAll(polls.Select(poll => PollAsync(request, round, poll)));
+        var began = Stopwatch.GetTimestamp();
+        do
+        {
+            while (round.TakePolls() is [_, ..] polls)
+                await Task.WhenAll(polls.Select(poll => PollAsync(request, round, poll)));
+        }
+        while (Stopwatch.GetElapsedTime(began) < request.Calls.Timeout / 4 && round.TryContinue());
 
         var changes = round.News.SelectMany(news => news.Changes, (_, change) => change.Record).ToList();
         var fields = changes.SelectMany(record => (ReadOnlyMemory<byte>[])[record.Key, record.Value]);
         var position = TextOf(round.Positions, seed);
-        await request.Calls.ReserveJsonAsync(fields, position.Length + (ChangeBytes * changes.Count), copies: 2);
-        using var document = new ChangesDocument(round, position).Json();
+        var isCompact = await request.Calls.ReserveJsonAsync(
+            fields, position.Length + (ChangeBytes * changes.Count), copies: 2, mayBeCompact: true);
+        using var document = new ChangesDocument(round, position).Json(isCompact);
         return HttpResponse.Json(document.Finish());
     }
 
     private static async Task PollAsync(ApiRequest request, ChangesRound round, ChangesRequest poll)
     {
         var reply = await ((IPollTransport)request.Calls).PollAsync(poll);
+        await request.Calls.LeaveLoopForAsync(reply.Partitions.Sum(news => (long)news.Changes.Count * ChangeBytes));
         lock (round)
         {
             var before = round.Bytes;
             round.OnReply(poll, reply);
-            if (!request.Connection.Reservation.TryAdd(round.Bytes - before)) throw ApiErrors.NoMemory();
+            if (round.Bytes < before) request.Connection.Reservation.Release(before - round.Bytes);
+            else if (!request.Connection.Reservation.TryAdd(round.Bytes - before)) throw ApiErrors.NoMemory();
         }
     }
 
@@ -81,6 +90,7 @@ internal static class ChangesRoute
         }
 
         throw ApiErrors.Invalid(
-            "the position does not belong to this prefix and cluster", "begin a new copy with an empty body");
+            "the body is no position of this prefix and cluster",
+            "send the position without quotes, or begin a new copy with an empty body");
     }
 }

@@ -43,11 +43,12 @@ internal static class GetManyRoute
         }
 
         var fields = results.Select(result => result.Value).Concat(keys.Select(key => (ReadOnlyMemory<byte>)key));
-        await request.Calls.ReserveJsonAsync(fields, LineBytes * keys.Count, copies: 2);
+        var isCompact =
+            await request.Calls.ReserveJsonAsync(fields, LineBytes * keys.Count, copies: 2, mayBeCompact: true);
         var (body, elapsedUs) = (new ArrayBufferWriter<byte>(), request.ElapsedUs);
         foreach (var (key, result) in keys.Zip(results))
         {
-            using var document = ReadDocument.Json(key, result, consistency, request.Node.Names, elapsedUs);
+            using var document = ReadDocument.Json(key, result, consistency, request.Node.Names, elapsedUs, isCompact);
             body.Write(document.Finish().Span);
         }
 

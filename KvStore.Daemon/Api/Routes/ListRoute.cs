@@ -32,7 +32,7 @@ internal static class ListRoute
         Parameters =
         [
             Parameters.Prefix, s_start, s_delimiter, s_contains, s_limit, s_cursor, s_keysOnly, Parameters.Read, Parameters.Wait,
-            Parameters.IfNoneMatch, Parameters.IfMatch, Parameters.Timeout, Parameters.Delta,
+            Parameters.IfNoneMatch, Parameters.IfMatch, Parameters.Timeout, Parameters.Delta, Parameters.SinglePage,
         ],
         Successes =
         [
@@ -66,7 +66,7 @@ internal static class ListRoute
         if (scan.Check() is { } fault) throw new KvException(fault.Code, fault.Message);
 
         // A malformed header is refused before the wait.
-        _ = request.Get(Parameters.Delta);
+        _ = (request.Get(Parameters.Delta), request.Get(Parameters.SinglePage));
         var query = new PageQuery(scan);
         return new ConditionalRead(request, consistency => query.ReadAsync(request.Calls, consistency), () => query)
             .RespondAsync();

@@ -23,19 +23,34 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
 
     private Task<HttpResponse> For(ApiRequest request)
     {
+        if (listing.Next is not null && request.Get(Parameters.SinglePage) == true) return Task.FromResult(NoLines());
         if (history is null || request.Get(Parameters.Delta) != true || request.KnownTags is not [var known]) return Whole;
         if ((_byBase ??= []).TryGetValue(known, out var response)) return response;
         return _byBase[known] = history.Since(known) is { } changes ? RenderAsync(changes, known) : Whole;
     }
 
+    /// <summary>Returns an empty page whose cursor leads to the same first key.</summary>
+    private HttpResponse NoLines()
+    {
+        var first = listing.Lines.Count > 0 ? listing.Lines[0].Key.Span : listing.Next;
+        var cursor = Base64Url.EncodeToString(ListRoute.CursorOf(listing.Scan.Prefix.Span, first));
+        return new HttpResponse(200, Success.JsonLines, default)
+        {
+            Headers = [EntityTag.Header(tag), ("Kvd-Cursor", cursor), ("Kvd-Achieved", listing.Page.Achieved.Name())],
+        };
+    }
+
     private async Task<HttpResponse> RenderAsync(List<PageChange> changes, string? baseTag)
     {
-        await calls.ReserveJsonAsync(changes.SelectMany(FieldsOf), LineBytes * changes.Count, copies: 2);
+        var isCompact = await calls.ReserveJsonAsync(
+            changes.SelectMany(FieldsOf), LineBytes * changes.Count, copies: 2, mayBeCompact: true);
         var body = new ArrayBufferWriter<byte>(1 + (LineBytes * changes.Count));
         var cursor = listing.Next is { } next ? ListRoute.CursorOf(listing.Scan.Prefix.Span, next) : null;
         foreach (var change in changes)
         {
-            using var document = change.Line is { } at ? DocumentOf(at, cursor) : DeletedDocument.Json(change.Key.Span);
+            using var document = change.Line is { } at
+                ? DocumentOf(at, cursor, isCompact)
+                : DeletedDocument.Json(change.Key.Span);
             body.Write(document.Finish().Span);
         }
 
@@ -52,11 +67,11 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
     private ReadOnlyMemory<byte>[] FieldsOf(PageChange change) =>
         change.Line is { } at ? [change.Key, listing.Lines[at].Value] : [change.Key];
 
-    private DocumentWriter DocumentOf(int at, byte[]? cursor)
+    private DocumentWriter DocumentOf(int at, byte[]? cursor, bool isCompact)
     {
         var (line, isLast) = (listing.Lines[at], at == listing.Lines.Count - 1);
         if (listing.CommonPrefixOf(line) is { IsEmpty: false } common) return PrefixDocument.Json(common);
         var page = isLast ? listing.Page with { More = cursor is not null, Cursor = cursor } : listing.Page;
-        return ScanDocument.Json(line, page, listing.Scan.Consistency, !listing.Scan.KeysOnly, isLast);
+        return ScanDocument.Json(line, page, listing.Scan.Consistency, !listing.Scan.KeysOnly, isLast, isCompact);
     }
 }

@@ -45,6 +45,13 @@ internal static class Parameters
             IsOnlyDescribed = true,
         };
 
+    public static readonly Parameter<bool> SinglePage =
+        Flag("Kvd-Single-Page", "if more may follow, the page has no lines, and its cursor leads to its first key") with
+        {
+            IsHeader = true,
+            IsOnlyDescribed = true,
+        };
+
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
         "a UUID: for one hour, a repeat returns the first outcome. With TIME:NAME it does so until TIME (Unix time in ms), and is refused afterwards",

@@ -114,6 +114,29 @@ internal sealed class ApiWaitTests
     }
 
     [Test]
+    public async Task A_reader_of_changes_gets_only_the_last_value_of_a_busy_key()
+    {
+        const string Changes = "POST /v1/changes?prefix=%7Bbusy%7D/&timeout=1m";
+        var position = (await _api.SendAsync(Changes)).Expect(200)["position"];
+        for (var i = 0; i < 30; i++)
+            (await _api.SendAsync("PUT /v1/keys/%7Bbusy%7D/a", $"{i}".PadRight(100_000))).Expect(200);
+        var news = (await _api.SendAsync(Changes, position)).Expect(200).Text;
+        news.Length.ShouldBeLessThan(101_000);
+        news.ShouldContain("{\"utf8\":\"29 ");
+    }
+
+    [Test]
+    public async Task A_listing_that_must_be_a_single_page_has_no_lines_if_more_follows()
+    {
+        const string List = "GET /v1/keys?prefix=single/&read=quorum", Single = "Kvd-Single-Page: true";
+        foreach (var name in "ab") (await _api.SendAsync($"PUT /v1/keys/single/{name}", "v")).Expect(200);
+        (await _api.SendAsync(List, null, Single)).Expect(200).Keys.ShouldBe(["single/a", "single/b"]);
+        var empty = (await _api.SendAsync($"{List}&limit=1", null, Single)).Expect(200);
+        empty.Text.ShouldBeEmpty();
+        (await _api.SendAsync($"{List}&cursor={empty.Headers["Kvd-Cursor"]}")).Keys.ShouldBe(["single/a", "single/b"]);
+    }
+
+    [Test]
     public async Task A_lease_takes_its_records_with_it()
     {
         var lease = (await _api.SendAsync("POST /v1/leases/%7Bweb%7D?ttl=1m")).Expect(200)["lease"];

@@ -27,6 +27,7 @@ internal sealed class GuaranteeTests
     [TestCase("a_batch_is_atomic")]
     [TestCase("a_lease_takes_its_records_along")]
     [TestCase("a_lock_has_one_holder")]
+    [TestCase("any_value_can_be_read")]
     [TestCase("a_watch_drops_expired_records 1")]
     [TestCase("a_watch_drops_expired_records 10001")]
     public void Everywhere(string check) => Run(check.Split(' '));

@@ -122,6 +122,15 @@ def a_watch_drops_expired_records(fillers: str) -> None:
     through(NATIVE, check)
 
 
+def any_value_can_be_read() -> None:
+    """Each of these bytes takes six in a JSON string."""
+    key, value = f"{{{uuid.uuid4().hex}}}/", "\0" * (8 << 20)
+    writer.put(key, value)
+    writer.put(key + "second page", "v")
+    for kv in CLIENTS:
+        assert kv("scan", key) == kv("watch", key) == kv("get_many", [key, key + "second page"]) == [value, "v"]
+
+
 def fill(prefix: str, tag: str, count: int, size: int, are_deleted: bool = False) -> None:
     keys, step = [f"{prefix}m/{number}{tag}" for number in range(count)], 1_000 if size < 1_000 else 50
     for some in (keys[at:at + step] for at in range(0, count, step)):

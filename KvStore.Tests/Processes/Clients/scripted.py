@@ -30,13 +30,15 @@ class Request(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_POST = do_PUT = do_DELETE = serve
 
-    def answer(self, lines: list[Any], status: int = 200, **headers: str) -> None:
+    def answer(self, lines: list[Any], status: int = 200, pause: float = 0, **headers: str) -> None:
         body = "".join(json.dumps(line) + "\n" for line in lines).encode()
         self.send_response_only(status)
         for name, value in {"content_type": "application/x-ndjson", "content_length": len(body), **headers}.items():
             self.send_header(name.replace("_", "-"), str(value))
         self.end_headers()
-        self.wfile.write(body)
+        for part in body.splitlines(keepends=True):
+            time.sleep(pause)
+            self.wfile.write(part)
         self._answered.set()
 
     def refuse(self, status: int, code: str, message: str = "") -> None:
@@ -58,6 +60,7 @@ def listing(known: Optional[str] = None, cursor: Optional[str] = None) -> Reques
     assert (request.headers["If-None-Match"], request.headers["Kvd-Delta"]) == (known, known and "true")
     assert ("wait" in request.query, request.query.get("cursor")) == (known is not None, cursor)
     assert request.query["limit"] == "10000"
+    assert (request.headers["Kvd-Single-Page"] == "true") == (known is None and cursor is None)
     return request
 
 
@@ -177,6 +180,13 @@ def check_early_waits() -> None:
     assert update.result() == []
 
 
+def check_slow_response() -> None:
+    """The body takes longer than an attempt may, but its parts keep arriving."""
+    scan = calls.submit(driver.call, f"http://127.0.0.1:{server.server_port}", 4.5, "scan", "slow")
+    expect("GET /v1/keys").answer([line(b"a", "a")] * 25, pause=0.1, etag=tag(1))
+    assert scan.result() == ["a"] * 25
+
+
 def check_misplaced_differences() -> None:
     """A cache serves a difference to a scan, or a proxy drops both marks of one."""
     scan = call("scan", "cached")
@@ -277,6 +287,7 @@ for form in '"%s"', 'W/"%s"', '"%s-gzip"':
 check_whole_pages()
 check_changes()
 check_early_waits()
+check_slow_response()
 check_misplaced_differences()
 check_keepalive()
 check_binary_text()

@@ -140,7 +140,14 @@ internal sealed class WholeBatchSeedsTests
                 return;
             }
 
-            if (polls is []) Apply(round);
+            if (polls is [])
+            {
+                // The route goes on while it has time.
+                if (_link.Random.Chance(1, 2) && round.TryContinue()) Pass(round, node);
+                else Apply(round);
+                return;
+            }
+
             var (left, hasFailed) = (polls.Count, false);
             foreach (var poll in polls)
             {

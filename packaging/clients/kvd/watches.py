@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -15,6 +16,11 @@ from .limits import _PAUSE_SECONDS, _POLL_SECONDS
 from .records import Record, Records
 from .routing import _Nodes, _waiting_watches
 
+# The first of several pages would be downloaded in vain.
+_SINGLE_PAGE = {"Kvd-Single-Page": "true"}
+_JOINS_PAGES = ("kvd: a large watch may show half a batch, because POST /v1/changes got the status %d: "
+                "upgrade the nodes, or let the proxy pass that route")
+
 
 class _Watch:
     def __init__(self, nodes: _Nodes, prefix: bytes, stale_ok: bool) -> None:
@@ -26,6 +32,7 @@ class _Watch:
         # The tag of the copy, if a node can wait for its change.
         self._etag: str | None = None
         self._changes: _Changes | None = None
+        self._has_warned = False
 
     async def next(self) -> list[Records] | None:
         while not self._closing.is_cancelled:
@@ -52,18 +59,18 @@ class _Watch:
                     raise
                 self._changes = None
         if self._last is None:
-            return await self._copy_from(await self._list())
+            return await self._copy_from(await self._list(headers=_SINGLE_PAGE))
         if self._etag is not None:
             return await self._wait(self._last[0], self._etag)
         await self._nodes.runtime.sleep(_PAUSE_SECONDS, self._closing)
-        return await self._copy_from(await self._list())
+        return await self._copy_from(await self._list(headers=_SINGLE_PAGE))
 
     async def _wait(self, base: Mapping[str, Record], etag: str) -> Records | None:
         began = time.monotonic()
         reply = await self._list(headers={"If-None-Match": etag, "Kvd-Delta": "true"}, wait=_POLL_SECONDS)
         if _is_difference(reply):
             if reply.headers.get("kvd-delta-of") != _page_hash(etag):
-                return await self._copy_from(await self._list())
+                return await self._copy_from(await self._list(headers=_SINGLE_PAGE))
             self._etag = reply.headers["etag"]
             return _with_difference(base, reply.documents)
         if _page_hash(reply.headers["etag"]) != _page_hash(etag) or "kvd-cursor" in reply.headers:
@@ -88,6 +95,9 @@ class _Watch:
                 records.stale = self._may_be_stale and error.status in _TRANSIENT
                 if not (records.stale or _has_no_changes(error)):
                     raise
+                if not (records.stale or self._has_warned):
+                    self._has_warned = True
+                    logging.getLogger("kvd").warning(_JOINS_PAGES, error.status)
         self._changes = None
         while (cursor := page.headers.get("kvd-cursor")) is not None:
             page = await self._list(cursor)

@@ -82,6 +82,8 @@ export class Endpoint {
     // The kernel then ends a wait whose host is silent. Node fixes the number of probes at ten.
     if (waitMs > FIRST_POLL_MS) request.setSocketKeepAlive(true, 1000);
     if (isDetached) request.on("socket", socket => socket.unref());
+    // On a narrow link, a large response takes long. Another attempt would only begin again.
+    request.on("response", message => message.on("data", () => watchdog.allow(limitMs)));
     const response = responseTo(request).finally(() => watchdog.stop());
     let forget = () => {};
     try {
@@ -137,7 +139,7 @@ class Watchdog {
    */
   sendIfChecked(request, login, body) {
     this.#request = request;
-    this.#allow(this.#connectMs);
+    this.allow(this.#connectMs);
     request.on("socket", socket => {
       if (!login.hasChecked(socket)) return this.abort(BYPASSED);
       this.#onOpen();
@@ -147,7 +149,7 @@ class Watchdog {
 
   #onOpen() {
     this.isOpen = true;
-    this.#allow(this.#answerMs);
+    this.allow(this.#answerMs);
   }
 
   /** @param {tls.TLSSocket} socket The request gets it only after the handshake, and so cannot abort that. */
@@ -158,8 +160,8 @@ class Watchdog {
 
   /** @param {import("node:net").Socket} socket */
   #watchConnect(socket) {
-    this.#allow(this.#connectMs);
-    socket.once("connect", () => this.isOpen || this.#allow(this.#connectMs));
+    this.allow(this.#connectMs);
+    socket.once("connect", () => this.isOpen || this.allow(this.#connectMs));
   }
 
   /** @param {string} reason */
@@ -173,7 +175,7 @@ class Watchdog {
   }
 
   /** @param {number} ms */
-  #allow(ms) {
+  allow(ms) {
     this.stop();
     const giveUp = () => this.abort("timed out");
     // After a blocked loop, timers run first. The second one lets Node read what has arrived meanwhile.

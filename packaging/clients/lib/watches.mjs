@@ -1,5 +1,6 @@
 // Watches, which keep a copy of a prefix.
 
+import { emitWarning } from "node:process";
 import { prefixBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
 import { Changes, isSmall } from "./changes.mjs";
@@ -23,6 +24,7 @@ export class Watch {
   /** @type {Map<string, KvdRecord> | null} */
   #records = null;
   #isStale = false;
+  #hasWarned = false;
   /** @type {Changes | undefined} */
   #changes;
   /** @type {string | undefined} The tag of the copy, if a node can wait for its change. */
@@ -66,7 +68,7 @@ export class Watch {
     }
     if (this.#records !== null && this.#etag !== undefined) return this.#wait(this.#records, this.#etag);
     if (this.#records !== null && !this.#isStale) await sleep(PAUSE_MS, this.#signal);
-    return this.#copyFrom(await this.#list());
+    return this.#reload();
   }
 
   /** @param {Map<string, KvdRecord>} base @param {string} etag */
@@ -74,7 +76,7 @@ export class Watch {
     const beganMs = performance.now();
     const reply = await this.#list(null, { headers: { "If-None-Match": etag, "Kvd-Delta": "true" }, waitMs: POLL_MS });
     if (isDifference(reply)) {
-      if (reply.headers["kvd-delta-of"] !== pageHash(etag)) return this.#copyFrom(await this.#list());
+      if (reply.headers["kvd-delta-of"] !== pageHash(etag)) return this.#reload();
       this.#records = applyDifference(base, reply.documents);
       this.#etag = reply.headers.etag;
       return reply.documents.length > 0;
@@ -83,6 +85,11 @@ export class Watch {
     // A caching proxy drops the condition, and then the node does not wait.
     await sleep(Math.max(0, beganMs + PAUSE_MS - performance.now()), this.#signal);
     return false;
+  }
+
+  async #reload() {
+    // The first of several pages would be downloaded in vain.
+    return this.#copyFrom(await this.#list(null, { headers: { "Kvd-Single-Page": "true" } }));
   }
 
   /** @param {Reply} first The first page of a listing. */
@@ -98,6 +105,12 @@ export class Watch {
       } catch (error) {
         isStale = mayBeStale && hasStatus(error, TRANSIENT);
         if (!isStale && !hasNoChanges(error)) throw error;
+        if (!isStale && !this.#hasWarned) {
+          const { status } = /** @type {KvdError} */ (error);
+          emitWarning(`kvd: a large watch may show half a batch, because POST /v1/changes got the status ${status}: `
+            + "upgrade the nodes, or let the proxy pass that route");
+          this.#hasWarned = true;
+        }
         this.#changes = undefined;
       }
     }

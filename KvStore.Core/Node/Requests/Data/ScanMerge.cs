@@ -52,7 +52,7 @@ internal sealed class ScanMerge : IDisposable
 
     /// <summary>Lets the next move go to the first key without a prefix, which the present key has.</summary>
     /// <param name="end">That of the scans.</param>
-    /// <returns>How many steps it has taken, and whether it had to seek.</returns>
+    /// <returns>Its cost in steps, and whether it had to seek.</returns>
     public (int Steps, bool HasSought) Skip(byte[] prefix, ReadOnlySpan<byte> end)
     {
         var (next, steps, hasSought) = (ScanRange.SuccessorOf(prefix), 0, false);
@@ -63,8 +63,12 @@ internal sealed class ScanMerge : IDisposable
             var hasRecord = true;
             for (var left = StepsBeforeSeek; hasRecord && first.Key.StartsWith(prefix); left--, steps++)
             {
-                if (left == 0) first.Restart(next, end);
-                hasSought |= left == 0;
+                if (left == 0)
+                {
+                    first.Restart(next, end);
+                    (steps, hasSought) = (steps + StepsBeforeSeek, true);
+                }
+
                 hasRecord = first.MoveNext();
             }
 

@@ -23,8 +23,8 @@ internal sealed class ScanShare : IBarrierCompletion
     /// <summary>The same for a listing. Its caller cannot continue at the same moment.</summary>
     private const int MaxListedRecords = 200_000;
 
-    /// <summary>How many common prefixes a listing may pass by seeks.</summary>
-    private const int MaxSoughtPrefixes = 256;
+    /// <summary>So many large common prefixes do not count. Each may need a seek in every partition.</summary>
+    private const int FreePrefixes = 256;
 
     /// <summary>Few pages are larger. If the client has less memory left, nothing is read.</summary>
     private const int LikelyPageBytes = 1 << 20;
@@ -215,8 +215,7 @@ internal sealed class ScanShare : IBarrierCompletion
                 if (!common.IsEmpty && !IsOver())
                 {
                     var (steps, hasSought) = merge.Skip(common.ToArray(), _scan.End.Span);
-                    if (hasSought) sought++;
-                    else looksLeft -= steps;
+                    if (!hasSought || ++sought > FreePrefixes) looksLeft -= steps;
                     continue;
                 }
             }
@@ -227,8 +226,7 @@ internal sealed class ScanShare : IBarrierCompletion
 
         return new PageEnd(More: false, []);
 
-        bool IsOver() => looksLeft <= 0 || sought == MaxSoughtPrefixes
-            || (filter is not null && _coordinator.ThisNode.NowNs >= lateNs);
+        bool IsOver() => looksLeft <= 0 || (filter is not null && _coordinator.ThisNode.NowNs >= lateNs);
     }
 
     private ScanPage Summary(in PageEnd end)
