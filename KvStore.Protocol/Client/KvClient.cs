@@ -308,7 +308,8 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
         var target = KeyPartition.TagOf(request.Prefix.Span).Length < request.Prefix.Length
             ? new Target(_router.PartitionOf(request.Prefix.Span), request.Consistency != ReadConsistency.Nearest)
             : Target.AnyNode;
-        return await _runner.RunAsync(scan, ScanReply.Decode, target, deadline, default, cancellation).ConfigureAwait(false);
+        return await _runner.RunAsync(scan, ScanReply.Decode, target, deadline, default, cancellation)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>

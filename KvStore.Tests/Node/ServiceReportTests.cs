@@ -117,7 +117,8 @@ internal sealed class ServiceReportTests
         Add(table, "flood", Reports.Of(1, "z/1") with { Sequence = 2, Reason = new string('x', 300) }).ShouldBeTrue();
         Add(table, "shop", Reports.Of(2, "m/")).ShouldBeTrue();
 
-        table.TakeBatch().CountBy(received => received.Token).ShouldAllBe(token => token.Value >= 2 && token.Value < 600);
+        table.TakeBatch().CountBy(received => received.Token)
+            .ShouldAllBe(token => token.Value >= 2 && token.Value < 600);
         Read("m/", 0).Reports.Count.ShouldBe(2);
         Read("m/", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Complete);
         Read("z/19001/x", 0).Nodes.Single().Coverage.ShouldBe(ReportCoverage.Dropping);

@@ -55,7 +55,8 @@ internal sealed class ListingTests
     public void One_page_passes_the_keys_of_one_partition(string delimiter, int keys, int size, bool areDead, int lines)
     {
         using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions with { MemTableBytes = 128 << 20 }).Led();
-        Write(cluster, Enumerable.Range(0, keys).Select(i => Put($"m/{{t}}{i}", size) with { TtlMs = areDead ? 1u : 0 }));
+        Write(cluster, Enumerable.Range(0, keys)
+            .Select(i => Put($"m/{{t}}{i}", size) with { TtlMs = areDead ? 1u : 0 }));
         Write(cluster, [Put("a{t}", 1), Put("z{t}", 1)]);
         cluster.World.RunFor(100_000_000);
         var scan = new ScanRequest { LimitBytes = 5 << 20, Listing = new(Bytes(delimiter)) };

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Api.Routes;
 
 /// <summary>
 /// Passes the polls of the native watch on. It is a POST only because the positions may not fit into a URL.
-/// <code>position: list of positions as in a poll, u32 checksum of the prefix, the number of partitions and that list</code>
+/// <code>position: a poll's list of positions, u32 checksum of prefix, number of partitions and that list</code>
 /// </summary>
 internal static class ChangesRoute
 {

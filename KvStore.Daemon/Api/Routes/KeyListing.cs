@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Api.Routes;
 
-/// <summary>One page of a listing. It is the result of a single scan, so it shows each partition at one moment.</summary>
+/// <summary>One page of a listing. It comes from a single scan, so it shows each partition at one moment.</summary>
 /// <param name="Scan">It has a <see cref="ScanRequest.Listing"/>.</param>
 internal sealed record KeyListing(ScanRequest Scan, ScanPage Page)
 {

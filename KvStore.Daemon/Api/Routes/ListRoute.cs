@@ -21,7 +21,8 @@ internal static class ListRoute
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
 
     private static readonly Parameter<uint> s_limit = new(
-        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at 4 to 5 MiB", $"a number from 1 to {Limits.ScanRecords}",
+        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at 4 to 5 MiB",
+        $"a number from 1 to {Limits.ScanRecords}",
         text => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) && limit is > 0 and <= Limits.ScanRecords ? limit : null)
     {
         Type = "integer",

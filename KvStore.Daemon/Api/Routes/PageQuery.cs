@@ -12,7 +12,8 @@ internal sealed class PageQuery(ScanRequest scan) : ISharedQuery
     public QueryId Id => new(
         scan.Prefix.ToArray(), IsKey: false,
         $"{scan.LimitRecords} {scan.KeysOnly} {Convert.ToBase64String(scan.Start.Span)} "
-            + $"{Convert.ToBase64String(scan.Listing!.Delimiter.Span)} {Convert.ToBase64String(scan.Listing.Part.Span)}");
+            + $"{Convert.ToBase64String(scan.Listing!.Delimiter.Span)} "
+            + Convert.ToBase64String(scan.Listing.Part.Span));
 
     public long RetainedBytes => _history?.Bytes ?? 0;
 

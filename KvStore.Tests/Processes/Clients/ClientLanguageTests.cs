@@ -107,7 +107,8 @@ internal sealed class ClientLanguageTests
         [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
         [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
     {
-        var folder = Path.GetRelativePath(SourceFiles.Root, Path.GetDirectoryName(Release.FileOf(commit, "scenarios"))!);
+        var folder =
+            Path.GetRelativePath(SourceFiles.Root, Path.GetDirectoryName(Release.FileOf(commit, "scenarios"))!);
         using var program = RunCopied(language, scenario, $"{commit}/{scenario}/{language}/", folder);
         OutputOf(program);
     }

@@ -52,7 +52,7 @@ internal sealed class WholeBatchSeedsTests
         cluster.World.RunUntil(reader.EqualsStore, 60_000 * NsPerMs).ShouldBeTrue("the copy catches up");
     }
 
-    /// <summary>Each key of a batch names all keys that the batch leaves. The first tag also fills a node's share.</summary>
+    /// <summary>Each key names all keys that its batch leaves. The first tag also fills a node's share.</summary>
     private static void Write(SimLink link, int number)
     {
         var tag = s_tags[link.Random.Next(s_tags.Length)];
@@ -63,7 +63,8 @@ internal sealed class WholeBatchSeedsTests
                 ? new WriteOperation(WriteKind.Put, Bytes($"p/{end}{tag}"), Bytes($"{number} {left}"))
                 : new WriteOperation(WriteKind.Delete, Bytes($"p/{end}{tag}")))];
         var mode = link.Random.Chance(3, 4) ? WriteMode.Strong : WriteMode.Fast;
-        link.Send(link.AnyNode(), FrameType.Write, body => WriteRequest.Encode(body, mode, batch), 2_000, (_, _) => { });
+        link.Send(
+            link.AnyNode(), FrameType.Write, body => WriteRequest.Encode(body, mode, batch), 2_000, (_, _) => { });
     }
 
     private static void List(SimLink link, Action<string, long> count)

@@ -46,7 +46,7 @@ internal sealed class GatheredPage : ScatterGather
     /// <summary>How often a listing was read and found too short, and where it has ended the last time.</summary>
     private (int Count, ReadOnlyMemory<byte> Cut) _short;
 
-    /// <summary>Whether a node has refused the listing. It has gone back to an older release, as the topology says later.</summary>
+    /// <summary>Whether a node has refused the listing, because it has just gone back to an older release.</summary>
     private bool _hasOldNode;
 
     private GatheredPage(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range)

@@ -208,7 +208,8 @@ internal sealed class ScanShare : IBarrierCompletion
                 if (bytes + valueBytes > _scan.LimitBytes)
                     return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
                 if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
-                ScanReply.AppendRecord(ref writer, merge.Key, omitsValue ? default : merge.Value, info.Revision.ToWire(),
+                ScanReply.AppendRecord(
+                    ref writer, merge.Key, omitsValue ? default : merge.Value, info.Revision.ToWire(),
                     info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs, info.Lease);
                 bytes += merge.Key.Length + valueBytes;
                 records++;

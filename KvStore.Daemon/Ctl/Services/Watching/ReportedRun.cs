@@ -18,7 +18,8 @@ internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client
         var inner = Innermost(words);
         await using var client = new SharedClient(context);
         var reporter = new ServiceReporter(
-            client.ConnectAsync, ProgramOf(inner[0]), sources, inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
+            client.ConnectAsync, ProgramOf(inner[0]), sources,
+            inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
         context.Warn(reporter.Problem);
         try
         {
