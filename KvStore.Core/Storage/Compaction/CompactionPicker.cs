@@ -46,7 +46,8 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
             if (plan is not null && (plan.IsMove || plan.InputBytes <= maxBytes)) return plan;
         }
 
-        return (PlanRewrite(version) ?? PlanSinking(version, running, targets.BaseLevel)) is { } rewrite && rewrite.InputBytes <= maxBytes ? rewrite : null;
+        var rewrite = PlanRewrite(version, running) ?? PlanSinking(version, running, targets.BaseLevel);
+        return rewrite?.InputBytes <= maxBytes ? rewrite : null;
     }
 
     /// <summary>
@@ -202,11 +203,11 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     }
 
     /// <summary>Chooses a corrupt table, or one with much dead data. It is rewritten alone, into the same level.</summary>
-    private static CompactionPlan? PlanRewrite(TableVersion version)
+    private static CompactionPlan? PlanRewrite(TableVersion version, IReadOnlyCollection<CompactionPlan> running)
     {
         for (var level = TableVersion.LevelCount - 1; level > 0; level--)
         {
-            var table = version.Level(level).Where(IsFree).MaxBy(table => table.IsCorrupt ? 1 : table.DeadShare);
+            var table = Rewritable(version, running, level).MaxBy(table => table.IsCorrupt ? 1 : table.DeadShare);
             if (table is { IsCorrupt: true } or { DeadShare: > LargestDeadShare }) return new CompactionPlan(level, level, [table], []);
         }
 
@@ -222,7 +223,7 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
     {
         for (var level = TableVersion.LevelCount - 1; level > 0; level--)
         {
-            foreach (var table in version.Level(level).Where(table => IsToSink(table) && IsFree(table)))
+            foreach (var table in Rewritable(version, running, level).Where(IsToSink))
             {
                 if (!IsOverOthers(version, level, table)) return new CompactionPlan(level, level, [table], []);
                 if (Complete(version, running, level, level + 1, [table]) is { } plan && IsWorthwhile(plan)) return plan;
@@ -231,6 +232,12 @@ internal sealed class CompactionPicker(StorageOptions options, Func<ushort, usho
 
         return version.Level(0).Any(IsToSink) && PlanLevel0(version, running, baseLevel) is { } top && IsWorthwhile(top) ? top : null;
     }
+
+    /// <summary>A merge shows its result a moment before it ends, and its range is taken until then.</summary>
+    private static IEnumerable<TableFile> Rewritable(
+        TableVersion version, IReadOnlyCollection<CompactionPlan> running, int level) =>
+        version.Level(level).Where(table => IsFree(table) && (table.IsCorrupt || table.DeadShare > 0 || IsToSink(table))
+            && !running.Any(other => other.MayWriteTo(level, table.Info.Smallest, table.Info.Largest)));
 
     private bool IsWorthwhile(CompactionPlan plan)
     {

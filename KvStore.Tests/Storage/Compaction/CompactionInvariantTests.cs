@@ -60,6 +60,20 @@ internal sealed class CompactionInvariantTests
             PlanInvariants.CheckStart(plan, _tree.Current, running);
     }
 
+    /// <summary>A merge shows its result a moment before it ends. Another worker may choose a plan in between.</summary>
+    [Test]
+    public void The_result_of_a_running_merge_is_not_rewritten([Values("corrupt", "dead", "gone")] string cause)
+    {
+        const int Last = TableVersion.LevelCount - 1;
+        var result = Add(Last, "bc");
+        (result.IsCorrupt, result.DeadShare, result.GoneShare) =
+            (cause == "corrupt", cause == "dead" ? 1 : 0, cause == "gone" ? 1 : 0);
+        var burst = new WriteBurst(new SimScheduler(1), maxTables: 8, () => { });
+        var picker = new CompactionPicker(SimEngine.SmallOptions, (_, _) => 1, burst, new SpaceSampler(_tree));
+        picker.Pick(_tree.Current, [new CompactionPlan(0, Last, [result], [])], long.MaxValue).ShouldBeNull();
+        picker.Pick(_tree.Current, [], long.MaxValue).ShouldNotBeNull().Upper.ShouldBe([result]);
+    }
+
     [Test]
     public void A_wrong_result_is_refused()
     {
