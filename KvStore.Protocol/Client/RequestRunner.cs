@@ -87,9 +87,10 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
 
         // After a failback, all watches dial that member together. Until a handshake is done, another node forwards.
         var detour = channel?.TryReconnect() == true ? router.AnyOpenConnection() : null;
-        var reply = await (detour?.SendAsync(body, decode, deadline, default, default)
-            ?? ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default))
-            .ConfigureAwait(false);
+        var reply = detour is not null
+            ? await detour.SendAsync(body, decode, deadline, default, default).ConfigureAwait(false)
+            : await ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default)
+                .ConfigureAwait(false);
         if (reply.Ok) return reply.Value;
         if (detour is null && IsOutsideCluster(reply.Error)) channel!.PassBy();
         router.Refresh();

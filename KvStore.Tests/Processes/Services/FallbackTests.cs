@@ -301,13 +301,13 @@ internal sealed class FallbackTests
         cluster.Done("cluster", "rotate-key");
         cluster.Done("cluster", "rotate-key", "--finish", "--force");
 
-        // This is the answer to a new connection, after the first watch has ended.
-        service.Prints("if the cluster has changed its key").IsRunning.ShouldBeTrue();
+        // The advice follows only after the first watch has ended.
+        service.Prints("no longer has the key of this connection string; ask the operator");
         Eventually.Holds(() => ProblemOf(running), problem => problem.Contains("the key", StringComparison.Ordinal));
         var run = Exec();
         run.Error.ShouldContain("new connection string");
         using var started = Configure();
-        (run.Out, started["A"], Saved).ShouldBe(("2\n", "2", "2"));
+        (run.Out, started["A"], Saved, service.IsRunning).ShouldBe(("2\n", "2", "2", true));
     }
 
     [Test]
