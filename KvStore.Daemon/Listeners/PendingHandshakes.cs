@@ -3,8 +3,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// The connections that are not authenticated yet. When there are too many, silent ones are evicted first, and then the newest. The oldest of the others are
-/// nearly done: if they were evicted, a host that opens many at once would push out its own with each retry. It is not thread-safe.
+/// The connections that are not authenticated yet. When there are too many, the host with the most loses its silent
+/// ones, and then its newest: if it lost the oldest, it would push out its own with each retry. If all hosts have few,
+/// the least advanced connections go. It is not thread-safe.
 /// </summary>
 /// <typeparam name="T">A connection.</typeparam>
 internal sealed class PendingHandshakes<T>

@@ -60,7 +60,7 @@ internal sealed class CompactionInvariantTests
             PlanInvariants.CheckStart(plan, _tree.Current, running);
     }
 
-    /// <summary>A merge shows its result a moment before it ends. Another worker may choose a plan in between.</summary>
+    /// <summary>A merge shows its result a moment before it ends. Another worker may plan in between.</summary>
     [Test]
     public void The_result_of_a_running_merge_is_not_rewritten([Values("corrupt", "dead", "gone")] string cause)
     {
