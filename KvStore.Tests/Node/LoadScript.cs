@@ -47,6 +47,8 @@ internal sealed class LoadScript
         List<string> parts = [$"{state.Disk}"];
         if (state.IsSaturated) parts.Add("saturated");
         if (state.HasDiskBacklog) parts.Add("backlog");
+        if (state.IsProbing) parts.Add("probing");
+        if (state.RoundTripNs > 0) parts.Add($"round trip {state.RoundTripNs / Ms}ms");
         if (state.SyncNs > 0) parts.Add($"sync {state.SyncNs / Ms}ms");
         if (state.BaseWriteNs > 0) parts.Add($"base {state.BaseWriteNs / Ms}ms");
         foreach (var (node, limit) in state.WriteRateLimits?.OrderBy(each => each.Key.Value).ToList() ?? [])

@@ -50,6 +50,11 @@ internal sealed class SimNetwork(SimWorld world)
     /// <summary>Bytes that a link carries in a second, one way; 0: as many as you like.</summary>
     public Func<NodeId, NodeId, long> BytesPerSecond { get; set; } = (_, _) => 0;
 
+    /// <summary>
+    /// The queue of a narrow link. Further frames wait in their own lane's socket, so they delay no control frame.
+    /// </summary>
+    public long LinkQueueNs { get; set; } = long.MaxValue;
+
     /// <summary>How much later, in ns, a frame arrives once more; 0: it does not. TCP repeats nothing, but Raft does not ask for that.</summary>
     public Func<PeerFrame, long> RepeatedAfterNs { get; set; } = _ => 0;
 
@@ -152,6 +157,8 @@ internal sealed class SimNetwork(SimWorld world)
         if (!_nodes.ContainsKey(to) || !_nodes.ContainsKey(from) || IsCut(from, to) || IsCut(to, from)) return false;
         if (body.Length > Limits.FrameBytes - Frame.HeaderSize - Frame.MostOptionalBytes) return false;
         if (!TryTransmit(from, to, body.Length, out var transmittedNs)) return false;
+        if (lane == PeerLane.Control)
+            transmittedNs = world.LivedNs + Math.Min(transmittedNs - world.LivedNs, LinkQueueNs);
         var bytes = body.ToArray();
         Sent?.Invoke(from, type, bytes);
         if (IsLost(from, to, type)) return true;

@@ -37,6 +37,12 @@ internal sealed record LoadState
     /// <summary>How long a write takes on these disks and links if it waits in no queue.</summary>
     public long BaseWriteNs { get; init; }
 
+    /// <summary>The round trip to the nearest peer, without the queue of a full link. 0 if it is unknown.</summary>
+    public long RoundTripNs { get; init; }
+
+    /// <summary>Whether the links must drain, so that a heartbeat measures the distance to the peers.</summary>
+    public bool IsProbing { get; init; }
+
     /// <summary>The bytes a second of each node that has a limit.</summary>
     public IReadOnlyDictionary<NodeId, long>? WriteRateLimits { get; init; }
 

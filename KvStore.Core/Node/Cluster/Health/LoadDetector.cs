@@ -14,7 +14,8 @@ namespace KvStore.Core.Node.Cluster.Health;
 /// The detector is part of a loop. Admission derives the wait that it allows from <see cref="LoadState.BaseWriteNs"/>.
 /// Its queues mark this node as congested in the next samples, and its refusals do so on the peers. That mark has
 /// two effects. The disk counts as saturated, so it may take longer before it counts as bad. And the base time cannot
-/// rise while there is a queue, so a queue never justifies a longer one.
+/// rise while there is a queue, so a queue never justifies a longer one. <see cref="DistanceProbe"/> does the same for
+/// the queue of a link.
 /// </para>
 /// </remarks>
 internal sealed class LoadDetector
@@ -44,6 +45,7 @@ internal sealed class LoadDetector
     private const long HungFlushNs = 5_000_000_000;
 
     private readonly SlowerDiskDetector _slowerDisk = new();
+    private readonly DistanceProbe _distance = new();
     private long _backlogUntilNs;
     private long _congestedUntilNs;
     private long _baseWriteNs;
@@ -69,10 +71,14 @@ internal sealed class LoadDetector
         TrackFlushes(sample);
         _slowerDisk.Add(sample, isAnyCongested);
         var syncNs = Math.Max(sample.MinSyncNs, _slowSyncNs);
+        var roundTripNs = OfQuorum(sample, peer => peer.RoundTripNs);
+        var distanceNs = _distance.Next(roundTripNs, sample.NowNs);
+        var followerNs = OfQuorum(sample, peer => peer.SyncNs + peer.RoundTripNs) - (roundTripNs - distanceNs);
+        var nearestNs = sample.LivePeers.Select(peer => peer.RoundTripNs).Where(ns => ns > 0).DefaultIfEmpty().Min();
 
         // The sync times of a saturated disk include the device's queue. If the disk has really become slower, the
         // refusals shorten the queue, and then its time counts again.
-        var measuredNs = Math.Max(syncNs, FollowerWriteNs(sample));
+        var measuredNs = Math.Max(syncNs, followerNs);
         if (isSaturated) measuredNs /= 2;
         var hasQueue = sample.QueueBytes > BatchBytes || sample.HasFlushDebt;
         _baseWriteNs = isAnyCongested && hasQueue ? Math.Min(measuredNs, _baseWriteNs) : measuredNs;
@@ -85,16 +91,15 @@ internal sealed class LoadDetector
             HasDiskBacklog = hasBacklog,
             SyncNs = syncNs,
             BaseWriteNs = _baseWriteNs,
+            RoundTripNs = Math.Min(nearestNs, distanceNs > 0 ? distanceNs : _distance.MaxPlausibleNs),
+            IsProbing = _distance.IsProbing,
             WriteRateLimits = WriteRateLimits(sample),
         };
     }
 
     /// <summary>Returns the time of the slowest peer that a quorum may need. Each quorum can do without one.</summary>
-    private static long FollowerWriteNs(in LoadSample sample)
-    {
-        var slowestFirst = sample.LivePeers.Select(peer => peer.SyncNs + peer.RoundTripNs).OrderDescending();
-        return slowestFirst.Take(sample.IsPeerDown ? 1 : 2).LastOrDefault();
-    }
+    private static long OfQuorum(in LoadSample sample, Func<PeerLoad, long> time) =>
+        sample.LivePeers.Select(time).OrderDescending().Take(sample.IsPeerDown ? 1 : 2).LastOrDefault();
 
     private static Dictionary<NodeId, long> WriteRateLimits(in LoadSample sample)
     {

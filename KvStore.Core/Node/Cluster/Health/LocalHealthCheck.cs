@@ -37,8 +37,7 @@ internal sealed class LocalHealthCheck(
         var condition = ConditionAt(nowNs);
         LogOnset(condition & ~Condition);
         Volatile.Write(ref _condition, (uint)condition);
-        var nearestNs = sample.LivePeers.Select(peer => peer.RoundTripNs).Where(ns => ns > 0).DefaultIfEmpty().Min();
-        Fitness = new LeaderFitness(condition, nearestNs, context.Load.SyncNs);
+        Fitness = new LeaderFitness(condition, context.Load.RoundTripNs, context.Load.SyncNs);
     }
 
     private static PeerLoad LoadOf(PeerState peer, long nowNs) => new(

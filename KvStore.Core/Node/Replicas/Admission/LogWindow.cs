@@ -20,6 +20,7 @@ internal sealed class LogWindow
     private long _floor = InitialCost;
     private long _updatedNs;
     private long _small;
+    private bool _isProbing;
 
     /// <summary>The <see cref="QueuedWrite.Cost"/> of all writes in the window.</summary>
     public long Cost { get; private set; }
@@ -27,17 +28,19 @@ internal sealed class LogWindow
     public long Limit => _floor + (long)_completed;
 
     /// <summary>Whether another write may enter, however large.</summary>
-    public bool HasRoom => Cost < Limit;
+    public bool HasRoom => Cost < Limit && !_isProbing;
 
     /// <summary>The longest recent wait in the log. The short waits of small writes must not hide it.</summary>
     public long WaitNs { get; private set; }
 
-    public bool FitsReserve(long cost) => cost <= SmallCost && _small < MinCost;
+    public bool FitsReserve(long cost) => cost <= SmallCost && _small < (_isProbing ? SmallCost : MinCost);
 
     /// <summary>Lets the earlier completions decay.</summary>
     /// <param name="isCongested">Whether the window has been full long enough to have measured the throughput.</param>
-    public void Update(long targetNs, bool isCongested, long nowNs)
+    /// <param name="isProbing">Whether the links must drain. Only a few small writes enter then.</param>
+    public void Update(long targetNs, bool isCongested, bool isProbing, long nowNs)
     {
+        _isProbing = isProbing;
         _completed *= Math.Max(0, 1 - ((double)(nowNs - _updatedNs) / targetNs));
         WaitNs = Math.Max(0, WaitNs - ((nowNs - _updatedNs) / 2));
         _updatedNs = nowNs;

@@ -60,7 +60,7 @@ internal sealed class ShardAdmission(Shard shard, Dictionary<PartitionId, Replic
     public void BeginSlice()
     {
         IsCongested = IsOverloaded || _standing.AgeNs(NowNs) > TargetNs();
-        Window.Update(TargetNs(), IsCongested, NowNs);
+        Window.Update(TargetNs(), IsCongested, Context.Load.IsProbing, NowNs);
     }
 
     public void Admit(PendingWrite entry)
