@@ -46,7 +46,7 @@ internal sealed class HttpListeners : IDisposable
                 var handler = new EtcdHandler(_etcd, new AnonymousAccess(host, hosts, config.EtcdMayBeOpen), log);
                 Listen(
                     Settings.Etcd, etcd, config.EtcdOn!,
-                    new HttpService(EtcdConnection.Limit, accepted => new EtcdConnection(accepted), handler.RespondAsync, HasHttp2: true)
+                    new HttpService(EtcdConnection.Limit, handler.Connect, handler.RespondAsync, HasHttp2: true)
                     {
                         Clients = _certificates.Clients,
                     });

@@ -49,6 +49,11 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the method's response is a stream of messages.</summary>
     public bool IsStream { get; set; }
 
+    /// <inheritdoc cref="EtcdMethod.IsLong"/>
+    public bool IsLong { get; set; }
+
+    public bool IsCancelled => http.Feature<IHttpRequestLifetimeFeature>().RequestAborted.IsCancellationRequested;
+
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
     public bool MayHaveWritten { get; set; }
 
@@ -165,6 +170,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
                 if (!Reservation.TryAdd(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
+                if (message.Length == 0 && length > 0 && !IsLong)
+                    Connection.Calls.OnRequest(length + framing.MissingBytes, Connection.NowNs);
                 message.Write(segment.Span[..length]);
                 if (isComplete) return true;
             }

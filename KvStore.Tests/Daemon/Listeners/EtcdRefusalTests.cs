@@ -1,10 +1,8 @@
 using System.Buffers.Binary;
-using System.Text;
 using Google.Protobuf;
-using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Etcd;
 using NUnit.Framework;
 using Shouldly;
@@ -29,99 +27,95 @@ internal sealed class EtcdRefusalTests
     }
 
     [Test]
-    public async Task Only_the_writes_of_an_overloaded_flow_are_refused_in_front_of_Kestrel()
+    public async Task A_burst_waits_in_the_client_and_is_served_whole()
     {
+        // The connection's memory has room for about 6,000 calls.
+        const int Puts = 8_000;
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
-        using var blog = await listener.LogInAsync("blog");
-        using var client = new Client(listener.Port);
-        var heavy = HeadersOf("KV/Put", shop.Token!);
-        await OverloadAsync(listener, client, heavy);
+        var puts = Task.WhenAll(Enumerable.Range(0, Puts).Select(_ => shop.SendAsync(EtcdClient.Put("k"))));
 
-        // This field enters HPACK's dynamic table, so Kestrel has to see it.
-        for (var i = 0; i < 5; i++) client.Call([.. heavy, 0x40, 1, (byte)'x', 1, (byte)'y']).ShouldBe("Kestrel");
-        client.SettingsSince.ShouldHaveSingleItem().ShouldBe([0, 1, 0, 0, 0, 0]);
-        client.Raw.Send(Settings, 1, 0, []);
-        client.Call([0x20, .. heavy]).ShouldBe("Kestrel");
-        Eventually.Holds(() => client.Call(WithTimeout(heavy, 4_000)), refuser => refuser == "early");
+        for (var i = 0; i < Puts; i++) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
 
-        // Together, these calls exceed the connection's window.
-        listener.Host.Notes.Clear();
-        for (var i = 0; i < 3_000; i++) client.Call(WithTimeout(heavy, 4_000 + i)).ShouldBe("early");
-        listener.Host.Notes.ShouldBe(Enumerable.Repeat(OverloadCause.ConcurrentWrites.Name, 3_000));
-
-        // A client may reset a stream before it has read the refusal.
-        client.Raw.Send(Reset, 0, client.LastStream, [0, 0, 0, 8]);
-        client.Raw.Send(WindowUpdate, 0, client.LastStream, [0, 0, 0, 1]);
-        ShouldBeAdmitted(HeadersOf("KV/Put", blog.Token!));
-        ShouldBeAdmitted(HeadersOf("KV/DeleteRange", shop.Token!));
-        client.Raw.Send(Reset, 0, client.LastStream - 4, [0, 0, 0, 8]);
-        client.Call(heavy).ShouldBe("early");
-
-        while (listener.Writes.TryDequeue(out var write)) write.Reply(FrameType.EtcdWriteReply, [0]);
-        for (var open = 0; open < 1_000;) open += client.Raw.Read().Type == Headers ? 1 : 0;
-        ShouldBeAdmitted(heavy);
-
-        void ShouldBeAdmitted(byte[] headers)
-        {
-            // A put without a value has the encoding of a deletion.
-            var before = listener.Writes.Count;
-            client.Send(headers, EtcdClient.Put("k", ""));
-            Eventually.Holds(() => listener.Writes.Count, count => count == before + 1);
-        }
+        await puts;
+        listener.Host.Notes.ShouldBeEmpty();
     }
 
     [Test]
-    [Slow]
-    public async Task A_flood_waits_in_its_connection_instead_of_exhausting_the_memory()
+    public async Task Pings_and_renewals_pass_the_writes_that_wait()
     {
-        // The memory has room for about 6,000 calls. These are so small that they fit into the flow-control window.
-        const int Puts = 8_000;
-        const byte Ping = 6;
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var client = new Client(listener.Port);
+        for (var i = 0; i < 3_000; i++) client.Send(HeadersOf("KV/Put", shop.Token!));
+        Eventually.Holds(() => listener.Writes.Count, count => count > 1_000);
+        client.Ping();
+        var admitted = listener.Writes.Count;
+
+        client.Send(HeadersOf("Lease/LeaseKeepAlive", shop.Token!), new LeaseId { ID = 1 });
+
+        Eventually.Holds(() => listener.Writes.Count, count => count > admitted);
+        listener.Host.Notes.ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task The_first_settings_have_the_limit_and_open_streams_raise_it()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var client = new Client(listener.Port);
+        client.MaxStreams.ShouldBe(48);
+
+        for (var stream = 1; stream <= 300; stream++)
+        {
+            while (client.MaxStreams < stream) client.Read();
+            client.Raw.Send(Headers, EndHeaders, (2 * stream) - 1, HeadersOf("Lease/LeaseKeepAlive", shop.Token!));
+        }
+
+        while (client.MaxStreams <= 300) client.Read();
+        client.Ping();
+        client.MaxStreams.ShouldBeLessThanOrEqualTo(348);
+    }
+
+    [Test]
+    public async Task A_write_that_is_cancelled_while_it_waits_does_not_begin()
+    {
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
         using var client = new Client(listener.Port);
         var headers = HeadersOf("KV/Put", shop.Token!);
+        for (var i = 0; i < 1_100; i++) client.Send(headers);
+        Eventually.Holds(() => listener.Admission.Writes, count => count > 1_000);
+        var first = client.LastStream + 2;
+        for (var i = 0; i < 100; i++) client.Send(headers);
+        for (var stream = first; stream <= client.LastStream; stream += 2)
+            client.Raw.Send(Reset, 0, stream, [0, 0, 0, 8]);
+        client.Ping();
 
-        for (var i = 0; i < Puts; i++) client.Send(headers, EtcdClient.Put("k", ""));
-        client.Raw.Send(Ping, 0, 0, new byte[8]);
+        for (var i = 0; i < 1_100; i++) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
 
-        // The ping waits behind the calls, until the overload refuses them.
-        while (client.Raw.Read().Type is not Ping and var type) type.ShouldNotBe(GoAway);
-        listener.Host.Notes.ShouldContain(OverloadCause.ConnectionBacklog.Name);
-        listener.Host.Notes.ShouldNotContain(OverloadCause.Memory.Name);
+        Eventually.Holds(() => listener.Admission.Writes, count => count == 0);
+        listener.Writes.ShouldBeEmpty();
     }
 
-    private static byte[] WithTimeout(byte[] headers, int ms) =>
-        [.. headers, 0, 12, .. "grpc-timeout"u8, 5, .. Encoding.ASCII.GetBytes($"{ms}m")];
-
-    /// <summary>Fills the listener's window, and lets the further writes wait for six seconds.</summary>
-    private static async Task OverloadAsync(StubEtcdListener listener, Client client, byte[] headers)
+    /// <summary>Keeps to the connection's flow-control window, but not to its limit of streams.</summary>
+    private sealed class Client : IDisposable
     {
-        const int Puts = 1_030;
-        var isWaiting = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        listener.Host.MeasureBaseWrite = () =>
-        {
-            isWaiting.TrySetResult();
-            return 0;
-        };
-        for (var i = 0; i < Puts; i++) client.Send(headers);
-        await isWaiting.Task;
-        listener.Skip(6_000_000_000);
-        Eventually.Holds(() => listener.Writes.Count + listener.Host.Notes.Count, count => count == Puts);
-    }
+        private const byte PingFrame = 6;
 
-    /// <summary>Sends one call at a time, and keeps to the connection's flow-control window.</summary>
-    private sealed class Client(int port) : IDisposable
-    {
         private int _window = 65_535;
 
-        public RawHttp2 Raw { get; } = new(port);
+        public Client(int port)
+        {
+            Raw = new RawHttp2(port);
+            TakeSettings(Raw.FirstSettings);
+        }
+
+        public RawHttp2 Raw { get; }
 
         public int LastStream { get; private set; } = -1;
 
-        /// <summary>The settings that the listener has sent after its first ones.</summary>
-        public List<byte[]> SettingsSince { get; } = [];
+        public int MaxStreams { get; private set; }
 
         public void Send(byte[] headers, IMessage? request = null)
         {
@@ -133,27 +127,29 @@ internal sealed class EtcdRefusalTests
             Raw.Send(Data, EndStream, LastStream, data);
         }
 
-        /// <summary>Returns who has refused the call. Kestrel takes the status from HPACK's static table.</summary>
-        public string Call(byte[] headers)
+        /// <summary>Returns when the listener has read all earlier frames.</summary>
+        public void Ping()
         {
-            Send(headers);
-            while (true)
-            {
-                if (Read() is not (Headers, var stream, var fields) || stream != LastStream) continue;
-                return fields[0] == 0x88 ? "Kestrel" : "early";
-            }
+            Raw.Send(PingFrame, 0, 0, new byte[8]);
+            while (Read() != PingFrame) continue;
+        }
+
+        public byte Read()
+        {
+            var (type, stream, body) = Raw.Read();
+            type.ShouldNotBe(GoAway);
+            if ((type, stream) == (WindowUpdate, 0)) _window += BinaryPrimitives.ReadInt32BigEndian(body);
+            if (type == Settings) TakeSettings(body);
+            return type;
         }
 
         public void Dispose() => Raw.Dispose();
 
-        private (byte Type, int Stream, byte[] Body) Read()
+        private void TakeSettings(byte[] body)
         {
-            var frame = Raw.Read();
-            frame.Type.ShouldNotBe(GoAway);
-            if (frame is (WindowUpdate, 0, _)) _window += BinaryPrimitives.ReadInt32BigEndian(frame.Body);
-            if (frame is (Settings, _, [_, ..])) SettingsSince.Add(frame.Body);
-            _window.ShouldBeLessThanOrEqualTo(256 << 10);
-            return frame;
+            foreach (var setting in body.Chunk(6).Where(setting => setting[1] == 3))
+                MaxStreams = BinaryPrimitives.ReadInt32BigEndian(setting.AsSpan(2));
+            if (body.Length > 0) Raw.Send(Settings, 1, 0, []);
         }
     }
 }

@@ -36,14 +36,15 @@ internal sealed class StubEtcdListener : IClock, IDisposable
         _limits = new ConnectionLimits(Host, 40, new SystemClock(), log);
         _backend = new EtcdBackend(Host, this, log);
         var handler = new EtcdHandler(_backend, new AnonymousAccess(Host, HostCheck.Default, mayBeOpen: false), log);
-        var service = new HttpService(
-            EtcdConnection.Limit, accepted => new EtcdConnection(accepted), handler.RespondAsync, HasHttp2: true);
+        var service = new HttpService(EtcdConnection.Limit, handler.Connect, handler.RespondAsync, HasHttp2: true);
         _acceptor = new HttpAcceptor(
             new IPEndPoint(IPAddress.Loopback, Port), service, () => throw new NotSupportedException(), _limits,
             new ThreadPoolScheduler(Fail), _loops, log);
     }
 
     public StubHost Host { get; } = new();
+
+    public ListenerAdmission Admission => _backend.Admission;
 
     public int Port { get; } = KvdBinary.FreePort();
 

@@ -255,13 +255,17 @@ internal sealed class EtcdDataTests
     {
         using var http = new ApiClient(_cluster.EtcdUrl(2));
         var lease = await _etcd.GrantAsync();
-        for (var us = 100; us < 50_000; us += us / 8)
+        var outcomes = new HashSet<bool>();
+        for (var us = 16; us < 50_000 || (us < 5_000_000 && outcomes.Count < 2); us += us / 8)
         {
             var request = new LockRequest { Name = Bytes($"late{us}"), Lease = lease };
             var reply = await http.SendAsync("POST /v3/lock/lock", request.ToString(), $"Grpc-Timeout: {us}u");
             var isLate = reply.Text.Contains("\"error\"", StringComparison.Ordinal);
             (await CountAsync($"late{us}/*")).ShouldBe(isLate ? 0 : 1, reply.Text);
+            outcomes.Add(isLate);
         }
+
+        outcomes.ShouldBe([true, false], ignoreOrder: true);
     }
 
     [TestCase("Auth/UserAdd", "kvctl token")]

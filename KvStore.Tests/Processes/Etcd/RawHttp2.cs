@@ -20,8 +20,10 @@ internal sealed class RawHttp2 : IDisposable
         _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000, NoDelay = true };
         _client.GetStream().Write(Preface);
         Send(Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
-        Await(Settings);
+        FirstSettings = Read().Body;
     }
+
+    public byte[] FirstSettings { get; }
 
     public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 

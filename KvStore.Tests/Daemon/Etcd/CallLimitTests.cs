@@ -1,0 +1,136 @@
+using KvStore.Daemon.Etcd;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Etcd;
+
+internal sealed class CallLimitTests
+{
+    private const long Second = 1_000_000_000;
+
+    [TestCase(200, 1_500, 2_048)]
+    [TestCase(20_000, 700, 930)]
+    [TestCase(1_000_000, 25, 42)]
+    public void A_burst_may_open_two_windows_of_calls(int bytes, int least, int most)
+    {
+        var client = new Client(new()) { Bytes = bytes };
+        client.Limit.ShouldBe(48);
+        for (var round = 0; round < 10; round++) client.Round();
+        client.Limit.ShouldBeInRange(least, most);
+    }
+
+    [Test]
+    public void Busy_connections_share_the_budget_until_they_are_idle()
+    {
+        var budget = new CallLimit.Budget();
+        var clients = Enumerable.Range(0, 50).Select(_ => new Client(budget)).ToList();
+        for (var round = 0; round < 10; round++) clients.ForEach(client => client.Round());
+        clients.Sum(client => client.Limit).ShouldBeInRange(1_500, 2_500);
+
+        foreach (var client in clients.Skip(1)) client.EndAll();
+        for (var round = 0; round < 10; round++) clients[0].Round();
+        clients[0].Limit.ShouldBeGreaterThan(1_500);
+    }
+
+    [TestCase(90 << 20)]
+    [TestCase(0)]
+    public void Long_calls_always_leave_room_for_a_short_one(long freeBytes)
+    {
+        var client = new Client(new()) { FreeBytes = freeBytes };
+        for (var waiting = 1; waiting <= 5_000; waiting++)
+        {
+            client.Calls.Count(isLong: true, 1);
+            client.Limit.ShouldBeInRange(waiting + 6, waiting + 48);
+        }
+    }
+
+    [Test]
+    public void The_limit_follows_the_free_memory_and_the_demand()
+    {
+        var client = new Client(new());
+        for (var round = 0; round < 10; round++) client.Round();
+        client.EndAll();
+        client.FreeBytes = 8 << 20;
+        client.Limit.ShouldBeInRange(200, 256);
+        client.NowNs += 2 * Second;
+        client.Limit.ShouldBe(48);
+    }
+
+    [TestCase(0)]
+    [TestCase(20)]
+    public void Steady_writers_are_never_refused(int cancelledPercent)
+    {
+        var client = new Client(new()) { CancelledPercent = cancelledPercent };
+        client.RefusesWithin(20 * Second).ShouldBeFalse();
+    }
+
+    [Test]
+    public void A_lasting_load_is_refused_until_its_client_has_stopped_cancelling_calls()
+    {
+        var client = new Client(new()) { CancelledPercent = 50 };
+        client.RefusesWithin(5 * Second).ShouldBeFalse();
+        client.RefusesWithin(Second).ShouldBeTrue();
+        client.Limit.ShouldBe(8);
+
+        client.CancelledPercent = 0;
+        var calmNs = client.NowNs;
+        while (client.NowNs - calmNs < Second) client.Round();
+        client.EndAll();
+        client.Calls.TryShed(client.NowNs).ShouldBeTrue("the client's queue is still too long");
+
+        while (client.NowNs - calmNs < 2 * Second) client.Round();
+        client.EndAll();
+        client.Calls.TryShed(client.NowNs).ShouldBeFalse("only the excess is refused");
+
+        client.Round();
+        while (client.Calls.TryShed(client.NowNs)) client.Round();
+        (client.NowNs - calmNs).ShouldBeInRange(30 * Second, 33 * Second);
+        client.RefusesWithin(10 * Second).ShouldBeFalse();
+    }
+
+    /// <summary>Opens as many calls as it may. Each round ends half of them, and takes 100 ms.</summary>
+    private sealed class Client(CallLimit.Budget budget)
+    {
+        private int _announced, _open, _ended;
+
+        public CallLimit Calls { get; } = new(budget);
+
+        public int Bytes { get; init; } = 200;
+
+        public long FreeBytes { get; set; } = 90 << 20;
+
+        public int CancelledPercent { get; set; }
+
+        public long NowNs { get; set; } = Second;
+
+        public int Limit => _announced = Calls.MaxStreams(_announced, FreeBytes, NowNs);
+
+        public void Round()
+        {
+            NowNs += Second / 10;
+            End(_open / 2);
+            for (var limit = Limit; _open < limit; _open++)
+            {
+                Calls.Count(isLong: false, 1);
+                Calls.OnRequest(Bytes, NowNs);
+            }
+        }
+
+        public bool RefusesWithin(long ns)
+        {
+            for (var endNs = NowNs + ns; NowNs < endNs && !Calls.TryShed(NowNs);) Round();
+            return Calls.TryShed(NowNs);
+        }
+
+        public void EndAll() => End(_open);
+
+        private void End(int count)
+        {
+            for (; count > 0; count--, _open--)
+            {
+                Calls.OnWriteEnded(isCancelled: _ended++ % 100 < CancelledPercent, NowNs);
+                Calls.Count(isLong: false, -1);
+            }
+        }
+    }
+}
