@@ -31,6 +31,8 @@ prepare_years() {
 prepare_overload() {
   need_linker
   need_emulation_tools
+  need go --no-install-recommends golang-go
+  [[ -d /usr/share/gocode/src/go.etcd.io/etcd ]] || apt_install --no-install-recommends golang-etcd-server-dev
   if [[ -n ${KVD_BASELINE:-} ]]; then return; fi
   need_package_tools
   need git git

@@ -25,6 +25,7 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
     {
         using var oldWriter = await WriterGroup.ConnectAsync(listener, baseline.Targets);
         using var writer = await WriterGroup.ConnectAsync(listener, current.Targets);
+        using var locks = await ListenerLocks.HoldAsync(writer);
         var (count, maxCount) = (Math.Min(4000, 24_000_000 / valueBytes), MaxBytes / valueBytes);
         for (var (attempt, full) = (0, 0); attempt < MaxAttempts && full < Rounds; attempt++)
         {
@@ -40,6 +41,8 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
             count = Math.Clamp((int)(count * AimedSeconds / old.Seconds), 1, maxCount);
         }
 
+        var losses = await locks.EndAsync();
+        checks.Check($"{name}: no lock is lost", losses.Count == 0, string.Join("; ", losses));
         if (_rounds.Count >= Rounds) return Judge();
         checks.Check($"{name}: 0.4.0 serves {Rounds} bursts", false);
         return null;

@@ -20,13 +20,20 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
     private const int Rounds = 3;
 
     private const int Keys = 20_000;
-    private const double MinGoodput = 0.8;
+
+    /// <summary>The share of the median's goal that each round must reach.</summary>
+    private const double WorstRound = 0.625;
+
+    private const double MinRecovery = 0.7;
 
     private readonly byte[] _value = RandomNumberGenerator.GetBytes(200);
     private readonly string _prefix = Target.KeyspaceOf(listener);
 
     /// <summary>The native listener needs more puts in flight to reach its capacity.</summary>
     private int Clients => listener == "native" ? 3000 : 300;
+
+    /// <summary>A refusal over gRPC passes Kestrel, and costs a third of a write.</summary>
+    private double MinGoodput => listener == "etcd" ? 0.55 : 0.8;
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -64,14 +71,16 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
             listener, targets.Select(target => target with { Pipelines = Clients / targets.Count }));
         var warmUp = await PutLoad.ClosedLoopAsync(Keys, Clients, PutAsync, stop);
         var capacity = await CapacityAsync(Keys / warmUp.Seconds, PutAsync, stop);
-        var shares = new List<double>();
+        var (shares, recoveries) = (new List<double>(), new List<double>());
         while (shares.Count < (hasManyFlows ? 1 : Rounds))
         {
             var (before, round) = (capacity, $"{name}-{shares.Count + 1}");
             var open = await tenants.RunAsync(
-                round, _prefix, Seconds, () => PutLoad.OpenLoopAsync((int)(2 * before), Seconds, PutAsync, stop), stop);
+                round, _prefix, Seconds, writer,
+                () => PutLoad.OpenLoopAsync((int)(2 * before), Seconds, PutAsync, stop), stop);
             checks.Check($"{round}: the generator lags by less than a second ({open.MaxLag:F2} s)", open.MaxLag < 1);
-            if (!hasManyFlows) capacity = await CapacityAsync(before, PutAsync, stop);
+            capacity = await CapacityAsync(before, PutAsync, stop);
+            recoveries.Add(capacity / before);
             var mean = (before + capacity) / 2;
             shares.Add(open.Goodput(OnsetSeconds, Seconds) / mean);
             var eachSecond = Enumerable.Range(0, Seconds).Select(second => open.Goodput(second, second + 1) / mean);
@@ -79,7 +88,12 @@ internal sealed class CpuScene(Checks checks, string name, string listener, bool
         }
 
         var figures = $"{string.Join(", ", shares.Select(share => $"{share:F2}"))} after {OnsetSeconds} s";
-        checks.Check($"{name}: heavy writes go on ({figures})", shares.Min() > 0);
+        var least = MinGoodput * WorstRound;
+        checks.Check($"{name}: each round has a goodput of {least:F2} ({figures})", shares.Min() >= least);
+
+        // Otherwise a lasting harm would lower the divisor, and the next round's load.
+        var recovery = Statistics.Median(recoveries);
+        checks.Check($"{name}: the capacity returns after a flood ({recovery:F2})", recovery >= MinRecovery);
         if (hasManyFlows) return;
         var median = Statistics.Median(shares);
         checks.Check($"{name}: the goodput stays at {MinGoodput} of the capacity ({median:F2})", median >= MinGoodput);

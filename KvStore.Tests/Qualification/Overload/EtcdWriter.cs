@@ -4,27 +4,31 @@ using System.Net.Sockets;
 using System.Text;
 using System.Threading.Channels;
 using Google.Protobuf;
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Tests.Processes.Etcd;
 using static KvStore.Tests.Processes.Etcd.RawHttp2;
 
 namespace KvStore.Tests.Qualification.Overload;
 
 /// <summary>
-/// Sends puts to the etcd listener, which has only strong writes. As Go's client does, it opens each stream at once, on
-/// one connection, and sends their data in turns. The libraries of .NET need more time for a refusal than the node.
+/// Sends puts to the etcd listener, which has only strong writes. As Go's client does, it opens each stream as soon as
+/// it may, on one connection, sends their data in turns, and cancels a call at its deadline. The libraries of .NET need
+/// more time for a refusal than the node.
 /// </summary>
-internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWriter
+internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWriter
 {
     /// <summary>Its keys have this prefix, which etcd's clients do not see.</summary>
     public const string Keyspace = "{etcd}";
 
     private const int GrpcHeadBytes = 5, MaxFrameBytes = 16 << 10, FirstWindow = 65_535;
-    private const byte Ping = 6, Ack = 1, HeaderTableSize = 1, MaxStreams = 3;
+    private const byte Ping = 6, Ack = 1, HeaderTableSize = 1, MaxStreams = 3, Cancel = 8;
 
     private readonly Lock _gate = new();
     private readonly Channel<bool> _wakeUp = Channel.CreateBounded<bool>(1);
-    private readonly Queue<Put> _unopened = new(), _sending = new();
-    private readonly Dictionary<int, Put> _open = [];
+    private readonly byte[] _putHeaders = HeadersOf("KV/Put", etcd.Token ?? "");
+    private readonly Queue<Call> _unopened = new(), _sending = new(), _byDeadline = new();
+    private readonly Dictionary<int, Call> _open = [];
+    private readonly PeriodicTimer _deadlines = new(TimeSpan.FromMilliseconds(20));
     private ArrayBufferWriter<byte> _output = new();
     private int _lastId = -1, _maxStreams, _window = FirstWindow, _streamWindow = FirstWindow;
     private bool _isClosed;
@@ -32,10 +36,10 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
     public static async Task<IHeavyWriter> ConnectAsync(Target target)
     {
         var port = target.Node.EtcdPort!.Value;
-        using var etcd = new EtcdClient($"http://{target.Node.Address}:{port}");
+        var etcd = new EtcdClient($"http://{target.Node.Address}:{port}");
         if (target.Secret is { } secret) await etcd.LogInAsync(Target.TokenName, secret);
         var link = new NetworkStream(await target.OpenAsync(port), ownsSocket: true);
-        var writer = new EtcdWriter(link, HeadersOf("KV/Put", etcd.Token ?? ""));
+        var writer = new EtcdWriter(link, etcd);
         writer._output.Write(Preface);
 
         // Without a table, each response has the text of its status.
@@ -43,6 +47,7 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
         writer.Write(WindowUpdate, 0, 0, [0x7f, 0, 0, 0]);
         _ = writer.SendAsync();
         _ = writer.ReceiveAsync();
+        _ = writer.CancelLateCallsAsync();
         return writer;
     }
 
@@ -50,25 +55,71 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
     {
         var put = EtcdClient.Put(key[Keyspace.Length..]);
         put.Value = UnsafeByteOperations.UnsafeWrap(value);
-        var message = new byte[GrpcHeadBytes + put.CalculateSize()];
-        BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), message.Length - GrpcHeadBytes);
-        put.WriteTo(message.AsSpan(GrpcHeadBytes));
-        var call = new Put { Rest = message };
+        var call = new Call(_putHeaders) { Rest = Framed(put) };
         lock (_gate)
         {
             if (_isClosed) return Task.FromResult("not sent");
             _unopened.Enqueue(call);
+            _byDeadline.Enqueue(call);
         }
 
         _wakeUp.Writer.TryWrite(true);
         return call.Task;
     }
 
-    public void Dispose() => link.Dispose();
+    /// <summary>Grants a lease, and returns a function that renews it on a stream of this connection.</summary>
+    public async Task<Func<Task<bool>>> GrantAsync(int ttl)
+    {
+        var request = Framed(new LeaseId { ID = await etcd.GrantAsync(ttl) });
+        var answers = Channel.CreateUnbounded<bool>();
+        var stream = new Call(HeadersOf("Lease/LeaseKeepAlive", etcd.Token ?? "")) { Renewals = answers.Writer };
+        await RenewAsync();
+        return RenewAsync;
+
+        async Task<bool> RenewAsync()
+        {
+            stream.Rest = request;
+            lock (_gate) (stream.Id == 0 ? _unopened : _sending).Enqueue(stream);
+            _wakeUp.Writer.TryWrite(true);
+            return await answers.Reader.ReadAsync();
+        }
+    }
+
+    public void Dispose()
+    {
+        _deadlines.Dispose();
+        etcd.Dispose();
+        link.Dispose();
+    }
+
+    private static byte[] Framed(IMessage request)
+    {
+        var message = new byte[GrpcHeadBytes + request.CalculateSize()];
+        BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), message.Length - GrpcHeadBytes);
+        request.WriteTo(message.AsSpan(GrpcHeadBytes));
+        return message;
+    }
 
     private static string FailureIn(ReadOnlySpan<byte> fields) =>
         fields.IndexOf("etcdserver: too many requests"u8) >= 0 ? IHeavyWriter.Refused
             : string.Concat(Encoding.ASCII.GetString(fields).Split("grpc-message")[^1].Where(letter => letter >= ' '));
+
+    private async Task CancelLateCallsAsync()
+    {
+        while (await _deadlines.WaitForNextTickAsync())
+        {
+            lock (_gate)
+            {
+                while (_byDeadline.TryPeek(out var call) && (call.Task.IsCompleted || call.IsLate))
+                {
+                    if (_open.ContainsKey(_byDeadline.Dequeue().Id)) Write(Reset, 0, call.Id, [0, 0, 0, Cancel]);
+                    End(call, "cancelled at the deadline");
+                }
+            }
+
+            _wakeUp.Writer.TryWrite(true);
+        }
+    }
 
     private async Task SendAsync()
     {
@@ -92,9 +143,10 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
         WriteData();
         while (_open.Count < _maxStreams && _unopened.TryDequeue(out var call))
         {
+            if (call.Task.IsCompleted) continue;
             (call.Id, call.Window) = (_lastId += 2, _streamWindow);
             _open.Add(call.Id, call);
-            Write(Headers, EndHeaders, call.Id, headers);
+            Write(Headers, EndHeaders, call.Id, call.Headers);
             _sending.Enqueue(call);
             WriteData();
         }
@@ -106,7 +158,8 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
         {
             if (call.Task.IsCompleted) continue;
             var bytes = Math.Min(Math.Min(call.Rest.Length, MaxFrameBytes), Math.Min(call.Window, _window));
-            Write(Data, bytes == call.Rest.Length ? EndStream : default, call.Id, call.Rest.Span[..bytes]);
+            var isLast = bytes == call.Rest.Length && call.Renewals is null;
+            Write(Data, isLast ? EndStream : default, call.Id, call.Rest.Span[..bytes]);
             (call.Rest, call.Window, _window) = (call.Rest[bytes..], call.Window - bytes, _window - bytes);
             if (call is { Rest.IsEmpty: false, Window: > 0 }) _sending.Enqueue(call);
         }
@@ -136,7 +189,7 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
             lock (_gate)
             {
                 _isClosed = true;
-                foreach (var call in _open.Values.Concat(_unopened)) call.SetResult("the connection was closed");
+                foreach (var call in _open.Values.Concat(_unopened)) call.TrySetResult("the connection was closed");
             }
         }
     }
@@ -165,6 +218,9 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
                 if (call.Window == 0) _sending.Enqueue(call);
                 call.Window += BinaryPrimitives.ReadInt32BigEndian(body);
                 break;
+            case Data when call?.Renewals is { } renewals:
+                renewals.TryWrite(LeaseResponse.Parser.ParseFrom(body[GrpcHeadBytes..]).TTL > 0);
+                break;
             case Headers when call is not null && (flags & EndStream) != 0:
                 End(call, body.IndexOf("grpc-status\u00010"u8) >= 0 ? IHeavyWriter.Acknowledged : FailureIn(body));
                 break;
@@ -176,14 +232,25 @@ internal sealed class EtcdWriter(NetworkStream link, byte[] headers) : IHeavyWri
         if (type is Settings or Ping or WindowUpdate || _unopened.Count > 0) _wakeUp.Writer.TryWrite(true);
     }
 
-    private void End(Put call, string answer)
+    private void End(Call call, string answer)
     {
         _open.Remove(call.Id);
-        call.SetResult(answer);
+        call.TrySetResult(answer);
+        call.Renewals?.TryWrite(false);
     }
 
-    private sealed class Put() : TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Call(byte[] headers)
+        : TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
+        private readonly long _beganMs = Environment.TickCount64;
+
+        public byte[] Headers => headers;
+
+        public bool IsLate => Environment.TickCount64 - _beganMs > PutLoad.DeadlineSeconds * 1_000;
+
+        /// <summary>Takes the results of a keep-alive stream. Null for a put.</summary>
+        public ChannelWriter<bool>? Renewals { get; init; }
+
         public int Id { get; set; }
 
         public int Window { get; set; }

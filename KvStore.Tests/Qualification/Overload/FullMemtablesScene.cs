@@ -21,7 +21,7 @@ internal static class FullMemtablesScene
         var (prefix, value) = (Target.KeyspaceOf(listener), RandomNumberGenerator.GetBytes(ValueBytes));
         disks.Throttle();
         var heavy = await tenants.RunAsync(
-            name, prefix, Seconds,
+            name, prefix, Seconds, writer,
             () => PutLoad.OpenLoopAsync(PerSecond, Seconds, n => writer.PutAsync($"{prefix}heavy/{n}", value), stop),
             stop);
         var lateMBps = heavy.Goodput(Seconds / 2.0, Seconds) * ValueBytes / 1e6;

@@ -40,6 +40,8 @@ internal sealed class OverloadPart : IPart
         await RunAsync("hung-disks", async _ => _summary.Add(await HungDisks.RunAsync(checks, directory, stop)));
         await RunAsync(
             NarrowLinkScene.Name, async _ => await NarrowLinkScene.RunAsync(checks, await _network.Value, stop));
+        await RunAsync(
+            GoClientScene.Name, async _ => await GoClientScene.RunAsync(checks, await _network.Value, directory, stop));
         await RunBurstsAsync(checks, stop);
         if ($"{_scenes}" != "") _summary.Add($"only the scenes '{_scenes}'");
         checks.Summary = string.Join("; ", _summary);

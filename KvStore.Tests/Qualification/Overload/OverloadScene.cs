@@ -17,9 +17,9 @@ internal sealed class OverloadScene(Checks checks, KvdCluster cluster, Tenants t
     private readonly byte[] _value = RandomNumberGenerator.GetBytes(ValueBytes);
 
     /// <summary>Returns the answers to the heavy client's puts.</summary>
-    public async Task<string[]> RunAsync(NarrowDisks disks, IHeavyWriter writer, CancellationToken stop)
+    public async Task<string[]> RunAsync(NarrowDisks disks, WriterGroup writer, CancellationToken stop)
     {
-        var heavy = await tenants.RunAsync(name, prefix, Seconds, OverloadAsync, stop);
+        var heavy = await tenants.RunAsync(name, prefix, Seconds, writer, OverloadAsync, stop);
         checks.Await(
             $"{name}: the heavy client can write again",
             () => writer.PutAsync($"{prefix}again", _value).WaitAsync(stop).Result,

@@ -34,7 +34,7 @@ internal sealed class PipelinedHttpWriter(NetworkStream stream, string? secret) 
             writers[i] = writer;
         }
 
-        return new WriterGroup(writers);
+        return new WriterGroup(writers, target);
     }
 
     public Task<string> PutAsync(string key, byte[] value)

@@ -5,7 +5,7 @@ using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Qualification.Overload;
 
-/// <summary>The two tokens of a secured cluster. One is heavy. The other writes a little and holds locks.</summary>
+/// <summary>A heavy token and a light token of a secured cluster. Both hold locks.</summary>
 internal sealed class Tenants(Checks checks, KvdCluster cluster, Credentials heavy, KvClient light) : IAsyncDisposable
 {
     public const int ManyFlows = 50;
@@ -32,8 +32,10 @@ internal sealed class Tenants(Checks checks, KvdCluster cluster, Credentials hea
     /// <summary>Runs the heavy load beside the light client, and checks that client and the nodes' memory.</summary>
     /// <param name="prefix">That of the light client's keys.</param>
     public async Task<PutLoad> RunAsync(
-        string scene, string prefix, int seconds, Func<Task<PutLoad>> heavyLoad, CancellationToken stop)
+        string scene, string prefix, int seconds, WriterGroup writers, Func<Task<PutLoad>> heavyLoad,
+        CancellationToken stop)
     {
+        using var heavyLocks = await ListenerLocks.HoldAsync(writers);
         var locks = await Task.WhenAll(
             Enumerable.Range(0, Locks).Select(n => light.LockAsync($"{prefix}lock/{n}", null, stop)));
         var lightLoad = PutLoad.OpenLoopAsync(LightPerSecond, seconds, PutAsync, stop);
@@ -46,7 +48,9 @@ internal sealed class Tenants(Checks checks, KvdCluster cluster, Credentials hea
         checks.Await(
             $"{scene}: the cluster becomes healthy by itself",
             () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
-        checks.Check($"{scene}: no lock is lost", !locks.Any(held => held.Lost.IsCancellationRequested));
+        var losses = await heavyLocks.EndAsync();
+        if (locks.Any(held => held.Lost.IsCancellationRequested)) losses.Add("a lock of the light client");
+        checks.Check($"{scene}: no lock is lost", losses.Count == 0, string.Join("; ", losses));
         foreach (var held in locks) await held.DisposeAsync();
         var peakMiB = cluster.Nodes.Max(node => ProcessUsage.Of(node.Id).PeakMiB);
         checks.Check($"{scene}: no node exceeds {MaxMemoryMiB} MiB ({peakMiB:F0})", peakMiB <= MaxMemoryMiB);
