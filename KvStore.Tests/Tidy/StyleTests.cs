@@ -1,4 +1,6 @@
 using System.Text.RegularExpressions;
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -9,6 +11,7 @@ public sealed partial class StyleTests
 {
     private const int LongestFile = 500;
     private const int LongestLine = 160;
+    private const int LongestNewLine = 120;
 
     // The rules would find themselves here.
     private const string ThisFile = "KvStore.Tests/Tidy/StyleTests.cs";
@@ -25,6 +28,23 @@ public sealed partial class StyleTests
     [Test]
     public void No_line_is_longer_than_160_columns() =>
         Sources.SelectMany(f => f.Lines.Where(l => l.Text.Length > LongestLine).Select(l => $"{f.Path}:{l.Number}")).ShouldBeEmpty();
+
+    /// <summary>A file is new if no file of 0.6.0 has its name. Older files are not reformatted.</summary>
+    [Test]
+    public void No_line_of_a_new_file_is_longer_than_120_columns()
+    {
+        if (!SystemTool.Exists("git")) Assert.Ignore("git is not installed");
+        var tree = new ProcessRunner("git", ["-C", SourceFiles.Root, "ls-tree", "-r", "--name-only", "5c2bf47b"]).Run();
+        if (tree.ExitCode != 0) Assert.Ignore("the git history lacks 0.6.0");
+        var oldNames = tree.Out.Split('\n').Select(Path.GetFileName).ToHashSet();
+        var tooLong =
+            from file in Sources
+            where !oldNames.Contains(Path.GetFileName(file.Path))
+            from line in file.Lines
+            where line.Text.Length > LongestNewLine
+            select $"{file.Path}:{line.Number}";
+        tooLong.ShouldBeEmpty();
+    }
 
     /// <summary>`./build.sh format` sorts them.</summary>
     [Test]
