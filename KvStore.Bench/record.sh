@@ -6,6 +6,8 @@ cd "$(dirname "$0")/.."
 only=
 if [[ ${1:-} == *.jsonl ]]; then only=$1; shift; fi
 [[ $# != 0 ]] || set -- ./build.sh bench
+# The host's OpenSSL configuration may prefer P-384, which triples the cost of a handshake. The default is X25519.
+export OPENSSL_CONF=/dev/null
 # The rows of a failed or interrupted benchmark stay here.
 results=out/results
 mkdir -p "$results"

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Bench.Probes;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
@@ -60,11 +61,14 @@ internal sealed record FanOutScenario(int Watchers)
             await PutAsync(change);
         var received = new ReceivedBytes();
         double cpuBefore = cluster.CpuSeconds;
+        var clock = Stopwatch.StartNew();
         var delays = new List<double>();
         while (delays.Count < Changes)
             delays.Add(await PutAsync(WarmUps + delays.Count));
-        double cpuMs = 1e3 * (cluster.CpuSeconds - cpuBefore) / Changes;
+        (double busySeconds, TimeSpan elapsed) = (cluster.CpuSeconds - cpuBefore, clock.Elapsed);
         double bytes = (double)received.Count / Changes / Watchers;
+        ServerUsage idle = await ServerUsage.ObserveAsync(cluster, elapsed, clients.Cancellation);
+        double cpuMs = 1e3 * (busySeconds - (idle.Cores * elapsed.TotalSeconds)) / Changes;
         return
         [
             new($"{Name}: CPU of a change", cpuMs, "ms") { OverEtcd = Goal.AtMost(2) },

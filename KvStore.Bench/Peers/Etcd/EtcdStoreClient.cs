@@ -44,9 +44,10 @@ internal sealed class EtcdStoreClient(GrpcChannel channel) : IStoreClient
     public async Task<long> CountAsync(string prefix) =>
         (await _keys.RangeAsync(new() { Key = Bytes(prefix), RangeEnd = Bytes($"{prefix}~{Guid.NewGuid()}"), CountOnly = true, Serializable = true })).Count;
 
+    /// <summary>The range is linearizable, because a native watch starts with a quorum read.</summary>
     public async Task<int> StartWatchAsync(string prefix)
     {
-        RangeResponse range = await _keys.RangeAsync(new() { Key = Bytes(prefix), RangeEnd = EndOf(prefix), Serializable = true });
+        RangeResponse range = await _keys.RangeAsync(new() { Key = Bytes(prefix), RangeEnd = EndOf(prefix) });
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = new Watch.WatchClient(channel).Watch();
         await call.RequestStream.WriteAsync(
             new() { CreateRequest = new() { Key = Bytes(prefix), RangeEnd = EndOf(prefix), StartRevision = range.Header.Revision + 1 } });
