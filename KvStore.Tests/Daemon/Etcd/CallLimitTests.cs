@@ -74,7 +74,7 @@ internal sealed class CallLimitTests
 
         client.CancelledPercent = 0;
         var calmNs = client.NowNs;
-        while (client.NowNs - calmNs < Second) client.Round();
+        while (client.NowNs - calmNs < Second / 2) client.Round();
         client.EndAll();
         client.Calls.TryShed(client.NowNs).ShouldBeTrue("the client's queue is still too long");
 
@@ -82,7 +82,8 @@ internal sealed class CallLimitTests
         client.EndAll();
         client.Calls.TryShed(client.NowNs).ShouldBeFalse("only the excess is refused");
 
-        client.Round();
+        for (var round = 0; round < 3; round++) client.Round();
+        client.Limit.ShouldBeInRange(270, 400);
         while (client.Calls.TryShed(client.NowNs)) client.Round();
         (client.NowNs - calmNs).ShouldBeInRange(30 * Second, 33 * Second);
         client.RefusesWithin(10 * Second).ShouldBeFalse();
