@@ -15,8 +15,21 @@ internal sealed class CallLimitTests
     {
         var client = new Client(new()) { Bytes = bytes };
         client.Limit.ShouldBe(48);
-        for (var round = 0; round < 10; round++) client.Round();
+        for (var round = 0; round < 20; round++) client.Round();
         client.Limit.ShouldBeInRange(least, most);
+    }
+
+    [Test]
+    public void A_slow_cluster_has_about_a_second_of_calls_open()
+    {
+        var client = new Client(new()) { MaxRate = 600 };
+        for (var round = 0; round < 100; round++)
+        {
+            client.Round();
+            client.Limit.ShouldBeLessThan(600);
+        }
+
+        client.Limit.ShouldBeGreaterThan(350);
     }
 
     [Test]
@@ -24,11 +37,11 @@ internal sealed class CallLimitTests
     {
         var budget = new CallLimit.Budget();
         var clients = Enumerable.Range(0, 50).Select(_ => new Client(budget)).ToList();
-        for (var round = 0; round < 10; round++) clients.ForEach(client => client.Round());
+        for (var round = 0; round < 20; round++) clients.ForEach(client => client.Round());
         clients.Sum(client => client.Limit).ShouldBeInRange(1_500, 2_500);
 
         foreach (var client in clients.Skip(1)) client.EndAll();
-        for (var round = 0; round < 10; round++) clients[0].Round();
+        for (var round = 0; round < 20; round++) clients[0].Round();
         clients[0].Limit.ShouldBeGreaterThan(1_500);
     }
 
@@ -48,7 +61,7 @@ internal sealed class CallLimitTests
     public void The_limit_follows_the_free_memory_and_the_demand()
     {
         var client = new Client(new());
-        for (var round = 0; round < 10; round++) client.Round();
+        for (var round = 0; round < 20; round++) client.Round();
         client.EndAll();
         client.FreeBytes = 8 << 20;
         client.Limit.ShouldBeInRange(200, 256);
@@ -98,18 +111,20 @@ internal sealed class CallLimitTests
 
         public int Bytes { get; init; } = 200;
 
+        public int MaxRate { get; init; } = int.MaxValue;
+
         public long FreeBytes { get; set; } = 90 << 20;
 
         public int CancelledPercent { get; set; }
 
         public long NowNs { get; set; } = Second;
 
-        public int Limit => _announced = Calls.MaxStreams(_announced, FreeBytes, NowNs);
+        public int Limit => _announced = Calls.MaxStreams(_announced, FreeBytes, targetNs: 4 * Second / 10, NowNs);
 
         public void Round()
         {
             NowNs += Second / 10;
-            End(_open / 2);
+            End(Math.Min(_open / 2, MaxRate / 10));
             for (var limit = Limit; _open < limit; _open++)
             {
                 Calls.Count(isLong: false, 1);

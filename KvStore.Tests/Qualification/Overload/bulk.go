@@ -41,6 +41,10 @@ func must(err error) {
 func lock(client *clientv3.Client, ttl int) func() bool {
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl))
 	must(err)
+	// A keep-alive stream that is not open yet would wait behind the puts.
+	renewals, err := client.KeepAlive(client.Ctx(), session.Lease())
+	must(err)
+	<-renewals
 	mutex := concurrency.NewMutex(session, fmt.Sprintf("lock/%d/%d", os.Getpid(), ttl))
 	must(mutex.Lock(client.Ctx()))
 	return func() bool {
