@@ -83,7 +83,7 @@ internal sealed class CallLimitTests
         var client = new Client(new()) { CancelledPercent = 50 };
         client.RefusesWithin(5 * Second).ShouldBeFalse();
         client.RefusesWithin(Second).ShouldBeTrue();
-        client.Limit.ShouldBe(8);
+        client.Limit.ShouldBeInRange(24, 40);
 
         client.CancelledPercent = 0;
         var calmNs = client.NowNs;
@@ -100,6 +100,19 @@ internal sealed class CallLimitTests
         while (client.Calls.TryShed(client.NowNs)) client.Round();
         (client.NowNs - calmNs).ShouldBeInRange(30 * Second, 33 * Second);
         client.RefusesWithin(10 * Second).ShouldBeFalse();
+    }
+
+    [Test]
+    public void Many_overloaded_connections_stay_narrow_although_few_are_busy()
+    {
+        var budget = new CallLimit.Budget();
+        var clients = Enumerable.Range(0, 16).Select(_ => new Client(budget) { CancelledPercent = 100 }).ToList();
+        for (var round = 0; round < 70; round++) clients.ForEach(client => client.Round());
+        clients.Sum(client => client.Limit).ShouldBeLessThan(100);
+
+        clients.ForEach(client => client.EndAll());
+        clients[0].NowNs += Second;
+        clients[0].Limit.ShouldBeInRange(8, 30);
     }
 
     /// <summary>Opens as many calls as it may. Each round ends half of them, and takes 100 ms.</summary>
