@@ -1,6 +1,7 @@
 using KvStore.Bench.Emulation;
 using KvStore.Tests.Chaos.Runs;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Failures;
 using KvStore.Tests.Processes.Services;
 using KvStore.Tests.Qualification;
 using KvStore.Tests.Qualification.Overload;

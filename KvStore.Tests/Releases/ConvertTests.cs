@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Daemon.Commands.Legacy;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Tools;
 using NUnit.Framework;
 using Shouldly;
 

@@ -7,6 +7,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Tools;
 using NUnit.Framework;
 using Shouldly;
 

@@ -4,6 +4,7 @@ using KvStore.Core.Storage;
 using KvStore.Daemon.Backup;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Tools;
 using NUnit.Framework;
 using Shouldly;
 

@@ -5,6 +5,7 @@ using KvStore.Daemon.Commands;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Tools;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;

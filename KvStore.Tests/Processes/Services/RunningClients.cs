@@ -3,6 +3,7 @@ using System.Net;
 using Grpc.Core;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Hosting;
+using KvStore.Tests.Processes.Clients;
 using KvStore.Tests.Processes.Etcd;
 using Microsoft.Extensions.Configuration;
 

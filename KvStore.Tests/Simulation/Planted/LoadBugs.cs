@@ -1,3 +1,5 @@
+using KvStore.Tests.Simulation.Floods;
+
 namespace KvStore.Tests.Simulation.Planted;
 
 /// <summary>Mistakes in admission, and in telling load from a fault.</summary>

@@ -1,3 +1,5 @@
+using KvStore.Tests.Simulation.Disks;
+
 namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
