@@ -487,7 +487,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private void OnLogDiverged(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(
         $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, "
-        + "because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
+        + "because a member ran on an old copy of its data. Read docs/runbooks/old-copy.md#diverged-logs"));
 
     private void OnLeaderChanged(PartitionId partition)
     {

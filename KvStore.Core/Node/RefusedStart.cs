@@ -14,7 +14,7 @@ public sealed class DivergedLogException(string message) : Exception(message)
 {
     internal static DivergedLogException OfWitness(IEnumerable<string> names) => new(
         $"{Spoken.And(names)} ran on an old copy of the data directory while this node was away, so only this node may have some acknowledged writes. "
-        + "Read 'Diverged logs' in docs/operations.md");
+        + "Read docs/runbooks/old-copy.md#diverged-logs");
 }
 
 /// <summary>This process runs on a cloned directory, while another process runs as the member that owns the original.</summary>

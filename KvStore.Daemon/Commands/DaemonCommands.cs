@@ -153,9 +153,9 @@ internal static class DaemonCommands
             HelpName = "H:P",
             DefaultValueFactory = _ => "127.0.0.1:7400",
         };
-        var insecure = Parameters.Flag("--insecure", "allow an address other than loopback, although the cluster has no TLS and no tokens");
-        var json = Parameters.Flag("--json", "when the cluster is ready, print its endpoints as one line of JSON, for test fixtures");
-        var etcd = Parameters.Flag("--etcd", "also serve etcd's API, 3 ports above each node's address");
+        var insecure = Symbols.Flag("--insecure", "allow an address other than loopback, although the cluster has no TLS and no tokens");
+        var json = Symbols.Flag("--json", "when the cluster is ready, print its endpoints as one line of JSON, for test fixtures");
+        var etcd = Symbols.Flag("--etcd", "also serve etcd's API, 3 ports above each node's address");
         var command = new ToolCommand("dev", "run a local development cluster in one process", "kvd dev\nkvd dev --listen 127.0.0.1:0 --json")
         {
             nodes, directory, listen, insecure, etcd, json,
@@ -187,8 +187,8 @@ internal static class DaemonCommands
 
     private static ToolCommand DefineHelp(ToolCommand root)
     {
-        var topic = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
-        var manual = Parameters.Flag("--man", "print the whole help as a man page: kvd help --man | man -l -");
+        var topic = Symbols.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
+        var manual = Symbols.Flag("--man", "print the whole help as a man page: kvd help --man | man -l -");
         var command = new ToolCommand("help", "show help for a command", "kvd help run") { topic, manual };
         command.SetAction(result =>
         {

@@ -44,7 +44,7 @@ internal static class StorageDocument
         if (problems.Count > 0)
         {
             text.Append(
-                CultureInfo.InvariantCulture, $"\n{problems.Count} problems. Nothing was changed. See docs/operations.md, 'Look at a stopped store'.\n");
+                CultureInfo.InvariantCulture, $"\n{problems.Count} problems. Nothing was changed. See docs/runbooks/corruption.md.\n");
         }
         else if (everything) text.Append("All files are readable, and no corruption was found. Nothing was changed.\n");
         return text.ToString();

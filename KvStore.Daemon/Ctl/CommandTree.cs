@@ -54,11 +54,12 @@ internal sealed class CommandTree
             new CompletionCommand(Root));
     }
 
-    /// <summary>The commands that kvctl lists without arguments.</summary>
+    /// <summary>The commands that kvctl lists without arguments, and for --help.</summary>
     public static string[] Everyday =>
     [
-        "put", "get", "delete", "scan", "export", "import", "history show", "undo", "exec", "watch", "lock", "cluster init", "cluster join",
-        "cluster status", "snapshot save", "snapshot restore", "token create", "top", "du", "doctor",
+        "put", "get", "delete", "scan", "export", "import", "sync", "history show", "undo", "exec", "watch", "services",
+        "lock", "cluster init", "cluster join", "cluster status", "snapshot save", "snapshot restore", "token create",
+        "doctor",
     ];
 
     public ToolCommand Root { get; }

@@ -238,5 +238,5 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     }
 
     /// <summary>A line for the user, on standard error. On a terminal it takes the place of a progress bar, which then appears below it.</summary>
-    public void Say(string message) => streams.Error.WriteLine((streams.ErrorIsTerminal ? Progress.ClearLine : "") + RawArguments.Printable(message));
+    public void Say(string message) => streams.Error.WriteLine((streams.ErrorIsTerminal ? ProgressBar.ClearLine : "") + RawArguments.Printable(message));
 }

@@ -50,7 +50,8 @@ internal static class CtlMain
         streams = streams with { Error = new MaskingWriter(streams.Error) };
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
-        if (words is []) return Print(streams, HelpText.Overview(tree.Root, CommandTree.Everyday));
+        if (words is [] or ["--help" or "-h"])
+            return Print(streams, HelpText.Overview(tree.Root, CommandTree.Everyday));
         var parse = Parse(tree, OptionValues.Bind(tree.Root, words, out var misused), out var child);
         if (misused is not null) return Refuse(streams, parse, misused);
         if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }

@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using KvStore.Daemon.Config;
+using KvStore.Protocol.Links;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Diagnostics;
@@ -53,7 +54,8 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
 
     protected override HttpResponseMessage Send(HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        for (var backoff = s_firstPause; ; backoff = Min(2 * backoff, s_longestPause))
+        var backoff = new Backoff(s_firstPause, s_longestPause);
+        for (var isFirst = true; ; isFirst = false)
         {
             var (response, cause) = Attempt(request, cancellationToken);
             if (response is not null && !IsRetryable(response.StatusCode))
@@ -65,9 +67,9 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
                 return response;
             }
 
-            var pause = PauseAfter(response, backoff);
+            var pause = PauseAfter(response, backoff.Next());
             response?.Dispose();
-            if (backoff == s_firstPause)
+            if (isFirst)
             {
                 log.LogWarning(
                     "the trace export to {Collector} is delayed, and drops spans when its queue is full: {Cause}",

@@ -17,8 +17,6 @@ internal sealed class FrameReceiver(
     /// <summary>The loop yields after this many bytes, because a socket that always has more would keep the thread.</summary>
     private const int YieldAfterBytes = 64 << 10;
 
-    private const int FirstCapacityPollMs = 2;
-
     /// <summary>The polling backs off to this interval, because thousands of connections may be waiting.</summary>
     private const int LastCapacityPollMs = 64;
 
@@ -144,9 +142,10 @@ internal sealed class FrameReceiver(
     private async Task WaitForCapacityAsync(Func<bool> hasCapacity)
     {
         var examined = 0L;
-        for (var pauseMs = FirstCapacityPollMs; !hasCapacity(); pauseMs = Math.Min(2 * pauseMs, LastCapacityPollMs))
+        var backoff = new Backoff(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(LastCapacityPollMs));
+        while (!hasCapacity())
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs));
+            await Task.Delay(backoff.Next());
             if (connection.IsClosed) return;
 
             // A client that reads slowly sends nothing meanwhile, and must not be cut off in the middle of a reply.

@@ -119,7 +119,7 @@ public readonly record struct WriteOptions(
     public TimeSpan? Ttl
     {
         get => TtlMs == 0 ? null : TimeSpan.FromMilliseconds((long)Math.Min(TtlMs, long.MaxValue / TimeSpan.TicksPerMillisecond));
-        init => TtlMs = Require.TtlMs(value);
+        init => TtlMs = WriteOperation.TtlMsOf(value);
     }
 
     /// <summary>The lease to which a put attaches its key: see <see cref="KvLease.Id"/>. 0 = none. Strong writes only.</summary>

@@ -6,7 +6,6 @@ namespace KvStore.Protocol.Client;
 /// <summary>All connections to one address. It opens them on demand, replaces broken ones, and backs off from an address that does not answer.</summary>
 internal sealed class NodeChannel : IDisposable
 {
-    private const int FirstBackOffMs = 50;
     private const int LongestBackOffMs = 3000;
 
     private readonly KvClientOptions _options;
@@ -18,7 +17,7 @@ internal sealed class NodeChannel : IDisposable
     private readonly CancellationTokenSource _closing = new();
     private Task<KvException?>? _opening;
     private Deadline _openingSlowAfter;
-    private int _failures;
+    private Backoff _backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(LongestBackOffMs));
     private long _notBeforeMs;
     private uint _turn;
     private long _passedByUntilMs;
@@ -192,7 +191,7 @@ internal sealed class NodeChannel : IDisposable
             HasRetiredKey = false;
             Volatile.Write(ref _connections[place], connection);
             _timer.TickSoon();
-            _failures = 0;
+            _backoff.Reset();
             if (_closing.IsCancellationRequested) connection.Dispose();
 
             // This may be the receiving thread, which a caller that waits for the connection could block.
@@ -203,7 +202,7 @@ internal sealed class NodeChannel : IDisposable
         {
             HasRetiredKey = exception is KvException { HasOtherKey: true }
                 && await _pass.IsRetiredAtAsync(Address, _closing.Token).ConfigureAwait(false);
-            var backOffMs = Math.Min(LongestBackOffMs, FirstBackOffMs << Math.Min(_failures++, 10));
+            var backOffMs = (int)_backoff.Next().TotalMilliseconds;
             // Jitter: clients that lost a node together do not come back together.
             Volatile.Write(ref _notBeforeMs, Deadline.NowMs + Random.Shared.Next(backOffMs / 2, backOffMs + 1));
             return Report(exception as KvException ?? new KvException(KvError.Unreachable, exception.Message));

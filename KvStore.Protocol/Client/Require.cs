@@ -49,11 +49,6 @@ internal static class Require
             throw new KvException(KvError.InvalidRequest, "this is a strong write with its own condition: leave Mode and Condition out", Outcome.NotApplied);
     }
 
-    /// <summary>Returns a time to live in milliseconds, rounded up, because 0 means that the record never expires.</summary>
-    public static ulong TtlMs(TimeSpan? ttl) => ttl is not { } time ? 0
-        : time > TimeSpan.Zero ? (ulong)Math.Ceiling(time.TotalMilliseconds)
-        : throw new ArgumentOutOfRangeException(nameof(ttl), time, "a time to live must be positive. For a record that never expires, leave it out");
-
     public static void LeaseTtl(TimeSpan ttl)
     {
         if (ttl.TotalMilliseconds is < Limits.ShortestLeaseMs or > Limits.LongestLeaseMs)

@@ -1,3 +1,4 @@
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
@@ -8,9 +9,6 @@ namespace KvStore.Protocol.Client;
 /// </summary>
 internal static class UpdateLoop
 {
-    private const int FirstPauseMs = 2;
-    private const int LongestPauseMs = 128;
-
     public static async ValueTask<T> RunAsync<T>(
         IKvClient client, ReadOnlyMemory<byte> key, Func<ReadResult, T> update, Func<T, ReadOnlyMemory<byte>> encode, WriteOptions options,
         CancellationToken cancellation)
@@ -20,7 +18,8 @@ internal static class UpdateLoop
             throw new KvException(KvError.InvalidRequest, "each attempt of an update needs its own idempotency id: leave RequestId out", Outcome.NotApplied);
         var deadline = client is KvClient real ? real.DeadlineOf(options.Timeout)
             : Deadline.After(options.Timeout == TimeSpan.Zero ? KvClientOptions.DefaultTimeout : options.Timeout);
-        for (var pauseMs = FirstPauseMs; ; pauseMs = Math.Min(2 * pauseMs, LongestPauseMs))
+        var backoff = new Backoff(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(128));
+        while (true)
         {
             // Each request has the whole timeout. A write with only the rest of it would too often end with an unknown outcome.
             var read = await KvCancelledException.Translate(ReadAsync(client, key, options, cancellation), cancellation).ConfigureAwait(false);
@@ -41,7 +40,8 @@ internal static class UpdateLoop
             }
 
             // The next read reports a cancellation, with its outcome.
-            await Task.Delay(Random.Shared.Next(pauseMs + 1), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var pauseMs = Random.Shared.Next((int)backoff.Next().TotalMilliseconds + 1);
+            await Task.Delay(pauseMs, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

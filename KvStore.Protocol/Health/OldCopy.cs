@@ -7,7 +7,7 @@ namespace KvStore.Protocol.Health;
 public static class OldCopy
 {
     /// <summary>The remedy for <see cref="Rollback"/>, as sentences.</summary>
-    public const string Acknowledge = "Follow 'Diverged logs' in docs/operations.md. Then clear this report with 'sudo kvctl cluster acknowledge'.";
+    public const string Acknowledge = "Follow docs/runbooks/old-copy.md#diverged-logs. Then clear this report with 'sudo kvctl cluster acknowledge'.";
 
     /// <summary>A clause about members that took part in the cluster on old copies.</summary>
     public static string Rollback(IEnumerable<string> names) =>

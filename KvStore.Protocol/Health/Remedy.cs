@@ -17,22 +17,22 @@ public static class Remedy
     /// <summary>One node runs, because it has returned the topology. But no node answers at its address in the topology.</summary>
     private const string NewAddresses = "No node answers at its advertised address, not even the one that answered here. "
         + "If the hosts have new addresses, give each its old one back as a second address. "
-        + "Then follow 'All hosts have new addresses' in docs/operations.md.";
+        + "Then follow docs/runbooks/address-change.md#all-hosts.";
 
     /// <summary>The advice for a node on either side of a forced recovery, while both sides have their data.</summary>
     internal const string SplitBrain = "Split brain: since a 'kvctl cluster recover', each side may have writes that the other one lacks. "
-        + "Before you delete any data, read 'A recover by mistake' in docs/operations.md.";
+        + "Before you delete any data, read docs/runbooks/mistaken-recovery.md.";
 
     internal const string TwoClusters = "Probably some hosts have started without their data directories, and have bootstrapped a second "
         + "cluster. Stop kvd on the hosts of the wrong one. Before you delete any data, read docs/runbooks/two-clusters.md.";
 
     /// <summary>The advice for a node whose log contradicts that of another one.</summary>
     internal const string DivergedLogs = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. "
-        + "Before you delete any data, read 'Diverged logs' in docs/operations.md.";
+        + "Before you delete any data, read docs/runbooks/old-copy.md#diverged-logs.";
 
     /// <summary>The warning for diverged logs. A forced recovery keeps one replica of each partition, so it mixes both sides and drops the rest.</summary>
     public const string SaveBothHistories = "The logs of the nodes have diverged, and 'kvctl cluster recover' drops acknowledged writes of both sides. "
-        + "Save them first, as 'Diverged logs' in docs/operations.md says.";
+        + "Save them first, as docs/runbooks/old-copy.md#diverged-logs says.";
 
     /// <summary>Returns the advice for a member that is lost while the others have a quorum.</summary>
     public static string Replace(string name) =>

@@ -4,23 +4,6 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>What a client may do.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum AccessRole : byte
-{
-    /// <summary>The client may read the cluster's status.</summary>
-    Monitor = 1,
-
-    /// <summary>The client may also read records.</summary>
-    Read = 2,
-
-    /// <summary>The client may also write records.</summary>
-    Write = 3,
-
-    /// <summary>The client may read all records, and save snapshots. It may not write.</summary>
-    Backup = 4,
-}
-
 /// <summary>
 /// Admits the clients that know its secret. The cluster stores only the hash.
 /// <code>

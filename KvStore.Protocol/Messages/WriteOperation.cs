@@ -48,7 +48,7 @@ public readonly record struct WriteOperation(
     /// <summary>Stores a value.</summary>
     /// <param name="ttl">Null = it never expires.</param>
     public static WriteOperation Put(KvBytes key, KvBytes value, WriteCondition condition = default, TimeSpan? ttl = null) =>
-        new(WriteKind.Put, key.Encode(nameof(key)), value.Encode(nameof(value)), Require.TtlMs(ttl), condition);
+        new(WriteKind.Put, key.Encode(nameof(key)), value.Encode(nameof(value)), TtlMsOf(ttl), condition);
 
     /// <summary>Deletes a key.</summary>
     public static WriteOperation Delete(KvBytes key, WriteCondition condition = default) =>
@@ -90,4 +90,10 @@ public readonly record struct WriteOperation(
         BinaryPrimitives.WriteInt64LittleEndian(bytes, number);
         return bytes;
     }
+
+    /// <summary>Returns a time to live in milliseconds, rounded up, because 0 means that it never ends.</summary>
+    internal static ulong TtlMsOf(TimeSpan? ttl) => ttl is not { } time ? 0
+        : time > TimeSpan.Zero ? (ulong)Math.Ceiling(time.TotalMilliseconds)
+        : throw new ArgumentOutOfRangeException(
+            nameof(ttl), time, "a time to live must be positive. For a record that never expires, leave it out");
 }

@@ -159,7 +159,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd, instance: a }
             exp_annotations:
               summary: a has found corrupt data
-              action: "The node repairs it from other replicas. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
+              action: "The node repairs it from other replicas. See docs/runbooks/corruption.md: if it happens again, replace the disk."
       - eval_time: 2h
         alertname: KvdDataDamaged
 
@@ -175,7 +175,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: A node of kvd ran on an old copy of its data
-              action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
+              action: "Acknowledged writes may be missing. See docs/runbooks/old-copy.md#diverged-logs."
       - eval_time: 40m
         alertname: KvdOldCopy
 
@@ -195,7 +195,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: Records of kvd expire 1h 0m 0s too late
-              action: "Locks and sessions stay that long. See 'Records expire late' in docs/operations.md."
+              action: "Locks and sessions stay that long. See docs/runbooks/clocks.md#records-expire-late."
       - eval_time: 40m
         alertname: KvdExpiresLate
 

@@ -96,7 +96,7 @@ groups:
           severity: ticket
         annotations:
           summary: "{{ $labels.instance }} has found corrupt data"
-          action: "The node repairs it from other replicas. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
+          action: "The node repairs it from other replicas. See docs/runbooks/corruption.md: if it happens again, replace the disk."
 
       - alert: KvdOldCopy
         expr: max by (job) (kvd_rolled_back_nodes) > 0
@@ -104,7 +104,7 @@ groups:
           severity: ticket
         annotations:
           summary: "A node of {{ $labels.job }} ran on an old copy of its data"
-          action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
+          action: "Acknowledged writes may be missing. See docs/runbooks/old-copy.md#diverged-logs."
 
       - alert: KvdExpiresLate
         expr: max by (job) (kvd_expiry_delay_seconds) > 60
@@ -113,7 +113,7 @@ groups:
           severity: ticket
         annotations:
           summary: "Records of {{ $labels.job }} expire {{ $value | humanizeDuration }} too late"
-          action: "Locks and sessions stay that long. See 'Records expire late' in docs/operations.md."
+          action: "Locks and sessions stay that long. See docs/runbooks/clocks.md#records-expire-late."
 
       - alert: KvdNearLimit
         expr: sum by (job) (kvd_limit_warnings) > 0

@@ -8,17 +8,17 @@ namespace KvStore.Daemon.Api.Routes;
 /// <summary>The result of one read of a key or of a page.</summary>
 /// <param name="ExpiresAtMs">When it changes by itself. Null = never.</param>
 /// <param name="Render">Null if the read has only found the tag.</param>
-internal readonly record struct Reading(
+internal readonly record struct TaggedRead(
     string Tag, ulong? ExpiresAtMs = null, Func<ApiRequest, ValueTask<HttpResponse>>? Render = null);
 
 /// <summary>A read that honours If-Match and If-None-Match, and can wait until its ETag changes.</summary>
 /// <param name="read">The request's own read.</param>
 /// <param name="share">Describes the read that it shares with other requests while it waits.</param>
 internal sealed class ConditionalRead(
-    ApiRequest request, Func<ReadConsistency, ValueTask<Reading>> read, Func<ISharedQuery> share)
+    ApiRequest request, Func<ReadConsistency, ValueTask<TaggedRead>> read, Func<ISharedQuery> share)
 {
     /// <summary>A cheaper read, which comes first if the client may have the reading already.</summary>
-    public Func<ReadConsistency, ValueTask<Reading>>? Peek { get; init; }
+    public Func<ReadConsistency, ValueTask<TaggedRead>>? Peek { get; init; }
 
     public async ValueTask<HttpResponse> RespondAsync()
     {
@@ -46,7 +46,7 @@ internal sealed class ConditionalRead(
 
     private bool IsKnown(string tag) => EntityTag.IsIn(tag, request.KnownTags);
 
-    private async ValueTask<Reading> ReadAsync(ReadConsistency consistency)
+    private async ValueTask<TaggedRead> ReadAsync(ReadConsistency consistency)
     {
         var reading = await (Peek ?? read)(consistency);
 
@@ -54,15 +54,15 @@ internal sealed class ConditionalRead(
         return reading.Render is null && !IsKnown(reading.Tag) ? await read(consistency) : reading;
     }
 
-    private async ValueTask<Reading> WaitAsync(ISharedQuery query, long waitMs)
+    private async ValueTask<TaggedRead> WaitAsync(ISharedQuery query, long waitMs)
     {
         var untilMs = request.Node.NowMs + waitMs;
         while (true)
         {
             var wait = new WaitingRequest(request, Math.Max(0, untilMs - request.Node.NowMs));
             var (tag, response) = await request.Node.SharedReads.WaitAsync(wait, query);
-            if (response is not null) return new Reading(tag, Render: _ => new(response));
-            if (IsKnown(tag)) return new Reading(tag);
+            if (response is not null) return new TaggedRead(tag, Render: _ => new(response));
+            if (IsKnown(tag)) return new TaggedRead(tag);
 
             // The key may be absent again by now.
             var own = await read(ReadConsistency.Quorum);

@@ -76,16 +76,16 @@ internal static class GetRoute
         }
     }
 
-    private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool sizeOnly)
+    private static async ValueTask<TaggedRead> ReadAsync(ApiRequest request, ReadConsistency consistency, bool sizeOnly)
     {
         var result = await (sizeOnly ? request.Calls.GetSizeAsync(request.Key, consistency) : request.Calls.GetAsync(request.Key, consistency));
         return ReadingOf(result, consistency, isComplete: result.OmittedBytes == 0 || !NeedsValue(request));
     }
 
-    private static Reading ReadingOf(ReadResult result, ReadConsistency consistency, bool isComplete)
+    private static TaggedRead ReadingOf(ReadResult result, ReadConsistency consistency, bool isComplete)
     {
         var tag = EntityTag.Of(result);
-        return new Reading(tag, result.Found ? result.ExpiresAtMs : null, isComplete ? RenderAsync : null);
+        return new TaggedRead(tag, result.Found ? result.ExpiresAtMs : null, isComplete ? RenderAsync : null);
 
         async ValueTask<HttpResponse> RenderAsync(ApiRequest request)
         {
@@ -143,7 +143,7 @@ internal static class GetRoute
 
         public long RetainedBytes => 0;
 
-        public async ValueTask<Reading> ReadAsync(NodeCalls calls)
+        public async ValueTask<TaggedRead> ReadAsync(NodeCalls calls)
         {
             const ReadConsistency quorum = ReadConsistency.Quorum;
             var result = await (_isSmall ? calls.GetAsync(key, quorum) : calls.GetSizeAsync(key, quorum));

@@ -18,13 +18,13 @@ internal sealed class PageQuery(ScanRequest scan) : ISharedQuery
     public long RetainedBytes => _history?.Bytes ?? 0;
 
     /// <summary>Reads for one request.</summary>
-    public async ValueTask<Reading> ReadAsync(NodeCalls calls, ReadConsistency consistency)
+    public async ValueTask<TaggedRead> ReadAsync(NodeCalls calls, ReadConsistency consistency)
     {
         var listing = await ListAsync(calls, consistency);
-        return new PageResponses(calls, listing, listing.Hash(), history: null).Reading;
+        return new PageResponses(calls, listing, listing.Hash(), history: null).TaggedRead;
     }
 
-    public async ValueTask<Reading> ReadAsync(NodeCalls calls)
+    public async ValueTask<TaggedRead> ReadAsync(NodeCalls calls)
     {
         var listing = await ListAsync(calls, ReadConsistency.Quorum);
         await calls.LeaveLoopForAsync(listing.Lines.Sum(line => line.Key.Length + PageHistory.KeyOverhead));
@@ -33,7 +33,7 @@ internal sealed class PageQuery(ScanRequest scan) : ISharedQuery
         // A key may leave a page with a cursor without being deleted, and a common prefix is no key.
         if (listing.Next is not null || !scan.Listing!.Delimiter.IsEmpty) Forget();
         else (_history ??= new PageHistory()).Add(tag, listing.Lines);
-        return new PageResponses(calls, listing, tag, _history).Reading;
+        return new PageResponses(calls, listing, tag, _history).TaggedRead;
     }
 
     public void Forget() => _history = null;

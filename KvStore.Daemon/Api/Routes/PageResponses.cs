@@ -16,7 +16,7 @@ internal sealed class PageResponses(NodeCalls calls, KeyListing listing, string 
     private Dictionary<string, Task<HttpResponse>>? _byBase;
     private Task<HttpResponse>? _whole;
 
-    public Reading Reading => new(tag, listing.Lines.Min(line => line.ExpiresAtMs), request => new(For(request)));
+    public TaggedRead TaggedRead => new(tag, listing.Lines.Min(line => line.ExpiresAtMs), request => new(For(request)));
 
     private Task<HttpResponse> Whole =>
         _whole ??= RenderAsync([.. listing.Lines.Select((line, at) => new PageChange(line.Key, at))], baseTag: null);

@@ -27,7 +27,7 @@ internal interface ISharedQuery
     long RetainedBytes { get; }
 
     /// <summary>Reads with a quorum.</summary>
-    ValueTask<Reading> ReadAsync(NodeCalls calls);
+    ValueTask<TaggedRead> ReadAsync(NodeCalls calls);
 
     /// <summary>Drops what it keeps between two reads.</summary>
     void Forget();

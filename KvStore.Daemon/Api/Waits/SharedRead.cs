@@ -126,7 +126,7 @@ internal sealed class SharedRead(ApiRequest first, QueryId id, ISharedQuery quer
         if (reads) _ = ReadAsync();
     }
 
-    private static async ValueTask AnswerAsync(WaitingRequest wait, Reading reading)
+    private static async ValueTask AnswerAsync(WaitingRequest wait, TaggedRead reading)
     {
         try
         {
@@ -185,7 +185,7 @@ internal sealed class SharedRead(ApiRequest first, QueryId id, ISharedQuery quer
         if (EndRead()) _ = WatchAsync();
     }
 
-    private List<WaitingRequest> OnRead(in Reading reading)
+    private List<WaitingRequest> OnRead(in TaggedRead reading)
     {
         long? expiresInMs = reading.ExpiresAtMs is { } atMs
             ? Math.Clamp((long)atMs - (long)_node.TimeMs, ShortestSleepMs, int.MaxValue)

@@ -25,8 +25,8 @@ internal static class ConvertCommand
             Arity = ArgumentArity.OneOrMore,
         };
         var to = new Option<string>("--to") { Description = "the snapshot file to create, for 'kvctl snapshot restore'", HelpName = "FILE", Required = true };
-        var partial = Parameters.Flag("--partial", "write what can be read, even if committed records may be missing");
-        var json = Parameters.Flag("--json", "print a JSON document instead of text");
+        var partial = Symbols.Flag("--partial", "write what can be read, even if committed records may be missing");
+        var json = Symbols.Flag("--json", "print a JSON document instead of text");
         var command = new ToolCommand("convert", "make a snapshot from stopped nodes' data of format 0", "kvd storage convert n1 n2 n3 --to old.snapshot")
         {
             directories, to, partial, json,

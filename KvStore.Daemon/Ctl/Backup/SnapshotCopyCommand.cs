@@ -15,13 +15,13 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
 {
     private const string VariablesFile = "/etc/default/kvd-snapshot";
 
-    private readonly Argument<string> _directory = Parameters.Operand("DIR", "a directory of snapshots");
+    private readonly Argument<string> _directory = Symbols.Operand("DIR", "a directory of snapshots");
     private readonly Argument<string> _remote =
-        Parameters.Operand("REMOTE", "a directory of rclone, as NAME:PATH or an absolute path");
-    private readonly Option<long?> _keep = Parameters.Number(
+        Symbols.Operand("REMOTE", "a directory of rclone, as NAME:PATH or an absolute path");
+    private readonly Option<long?> _keep = Symbols.Number(
         "--keep", "N", "delete all but the N newest snapshots in REMOTE, unless DIR has them", 1, 10_000);
     private readonly Option<bool> _track =
-        Parameters.Flag("--track", "record the copy in DIR, for the node to report its age, and to save requests");
+        Symbols.Flag("--track", "record the copy in DIR, for the node to report its age, and to save requests");
 
     public SnapshotCopyCommand()
         : base("copy", "copy new backups to a remote with rclone", "kvctl snapshot copy /var/lib/kvd-snapshots vault:")
@@ -82,7 +82,7 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
     public override void OnRefused(ParseResult parse, Action<string> warn)
     {
         if (parse.GetResult(_track) is not { Implicit: false }) return;
-        var directory = parse.GetResult(_directory)?.Tokens.Select(Parameters.TextOf).FirstOrDefault();
+        var directory = parse.GetResult(_directory)?.Tokens.Select(Symbols.TextOf).FirstOrDefault();
         if (!Directory.Exists(directory)) return;
         ServiceUser.AssumeFor(directory);
         var state = CopyState.Read(directory) ?? CopyState.Empty;

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Backup;
 internal sealed class SnapshotExportCommand : CtlCommand
 {
     private readonly SnapshotSource _source;
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "only keys with this prefix");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
     public SnapshotExportCommand() : base("export", "print a snapshot's records as JSON lines", "kvctl snapshot export before-upgrade.snapshot user/")

@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Ctl.Backup;
 /// <summary>`snapshot list DIR`: lists the chains of a directory. It contacts no node.</summary>
 internal sealed class SnapshotListCommand : CtlCommand
 {
-    private readonly Argument<string> _directory = Parameters.Operand("DIR", "a directory of snapshots");
+    private readonly Argument<string> _directory = Symbols.Operand("DIR", "a directory of snapshots");
 
     public SnapshotListCommand() : base("list", "list the restore points in a directory", "kvctl snapshot list /var/lib/kvd-snapshots") =>
         Arguments.Add(_directory);

@@ -12,14 +12,14 @@ namespace KvStore.Daemon.Ctl.Backup;
 internal sealed class SnapshotRestoreCommand : CtlCommand
 {
     private readonly SnapshotSource _source;
-    private readonly Option<bool> _merge = Parameters.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
-    private readonly Option<bool> _tokens = Parameters.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
+    private readonly Option<bool> _merge = Symbols.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
+    private readonly Option<bool> _tokens = Symbols.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
     private readonly Option<string?> _onlyToken =
-        Parameters.Text("--only-token", "NAME", "restore only this token, even if it was revoked, and no keys");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
-    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
+        Symbols.Text("--only-token", "NAME", "restore only this token, even if it was revoked, and no keys");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
+    private readonly Option<string?> _key = Symbols.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
-        Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
+        Symbols.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
     private readonly PlanOptions _plan = new();
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 

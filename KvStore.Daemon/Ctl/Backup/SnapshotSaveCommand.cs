@@ -17,12 +17,12 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     private const string Unfinished = "a restore has not finished, so the cluster may have only a part of its data";
 
     private readonly Argument<string> _path =
-        Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
-    private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
+        Symbols.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
+    private readonly Option<long?> _keep = Symbols.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
     private readonly Option<bool> _incremental =
-        Parameters.Flag("--incremental", "save only the changes since the newest restore point in the directory");
-    private readonly Option<bool> _strict = Parameters.Flag("--strict", "fail rather than save partitions of different moments");
-    private readonly Option<bool> _noPause = Parameters.Flag("--no-pause", "do not pause writes; the partitions are then of different moments");
+        Symbols.Flag("--incremental", "save only the changes since the newest restore point in the directory");
+    private readonly Option<bool> _strict = Symbols.Flag("--strict", "fail rather than save partitions of different moments");
+    private readonly Option<bool> _noPause = Symbols.Flag("--no-pause", "do not pause writes; the partitions are then of different moments");
 
     public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
     {

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal abstract class ChangeCommand : CtlCommand
 {
     private readonly Option<bool> _plan = PlanOption();
-    private readonly Option<bool> _detach = Parameters.Flag("--detach", "return at once, without waiting for the operation to finish");
+    private readonly Option<bool> _detach = Symbols.Flag("--detach", "return at once, without waiting for the operation to finish");
 
     protected ChangeCommand(string name, string description, string example) : base(name, description, example)
     {
@@ -38,7 +38,7 @@ internal abstract class ChangeCommand : CtlCommand
         }
     }
 
-    public static Option<bool> PlanOption() => Parameters.Flag("--plan", "dry run: show how much data would move, and change nothing");
+    public static Option<bool> PlanOption() => Symbols.Flag("--plan", "dry run: show how much data would move, and change nothing");
 
     /// <summary>Prints the effect of a change without making it.</summary>
     public static async Task<int> PlanAsync(CtlContext context, ChangeRequest request)

@@ -13,17 +13,17 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal sealed class ClusterInitCommand : CtlCommand
 {
     private readonly Option<long?> _size =
-        Parameters.Number("--size", "N", "number of nodes in the initial cluster (default 3)", Limits.MinNodes, Limits.MaxNodes);
+        Symbols.Number("--size", "N", "number of nodes in the initial cluster (default 3)", Limits.MinNodes, Limits.MaxNodes);
 
-    private readonly Option<long?> _partitions = Parameters.Word<long?>(
+    private readonly Option<long?> _partitions = Symbols.Word<long?>(
         "--partitions", "P", "number of partitions: a power of two, fixed for the cluster's lifetime (default 20 per node, rounded up to a power of two)",
         $"a power of two from {Limits.MinPartitions} to {Limits.MaxPartitions}", TryParsePartitions, otherwise: null);
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();
 
-    private readonly Option<bool> _secured = Parameters.Flag("--secured", "require TLS and client tokens even though the node listens only on loopback");
+    private readonly Option<bool> _secured = Symbols.Flag("--secured", "require TLS and client tokens even though the node listens only on loopback");
 
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "succeed without a change if this node is a member of such a cluster");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "succeed without a change if this node is a member of such a cluster");
 
     private readonly InitWithNodes _legacy;
 

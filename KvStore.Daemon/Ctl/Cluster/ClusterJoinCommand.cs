@@ -15,13 +15,13 @@ internal sealed class ClusterJoinCommand : CtlCommand
 {
     private const int MaxInvitationBytes = 1000;
 
-    private readonly Argument<string?> _invitation = Parameters.OptionalOperand(
+    private readonly Argument<string?> _invitation = Symbols.OptionalOperand(
         "INVITATION",
         "the join token from 'cluster init' or 'cluster invite'; if omitted, it is read from standard input, which hides it from other users of this host");
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();
 
-    private readonly Option<bool> _detach = Parameters.Flag("--detach", "return without waiting for data to be rebalanced to this node");
+    private readonly Option<bool> _detach = Symbols.Flag("--detach", "return without waiting for data to be rebalanced to this node");
 
     public ClusterJoinCommand() : base("join", "join the local node to a cluster", "sudo kvctl cluster join")
     {

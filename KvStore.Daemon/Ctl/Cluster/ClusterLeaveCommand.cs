@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Cluster;
 /// <summary>`cluster leave`: moves a member's replicas to other nodes and removes the member.</summary>
 internal sealed class ClusterLeaveCommand : ChangeCommand
 {
-    private readonly Argument<string> _node = Parameters.Operand("NODE", "name of the node to remove");
+    private readonly Argument<string> _node = Symbols.Operand("NODE", "name of the node to remove");
 
     public ClusterLeaveCommand() : base("leave", "move a node's replicas away and remove the node", "kvctl cluster leave n4") => Arguments.Add(_node);
 

@@ -9,11 +9,11 @@ namespace KvStore.Daemon.Ctl.Cluster;
 /// <summary>`cluster rebalance`: spreads the data again, with other weights, zones or teams.</summary>
 internal sealed class ClusterRebalanceCommand : ChangeCommand
 {
-    private readonly Option<string[]> _weights = Parameters.Repeated("--weight", "NODE=W", "set a node's relative share of the data, from 1 to 64 (default 1)");
-    private readonly Option<string[]> _zones = Parameters.Repeated("--zone", "NODE=ZONE", "set a node's zone, or remove it with NODE=");
-    private readonly Option<string?> _prefer = Parameters.Text("--prefer-zone", "A,B", "keep the primaries in the first of these zones that is healthy");
-    private readonly Option<bool> _noPrefer = Parameters.Flag("--no-prefer-zone", "spread the primaries over all zones again");
-    private readonly Option<bool> _regroup = Parameters.Flag("--regroup", "form teams of three nodes that share their partitions");
+    private readonly Option<string[]> _weights = Symbols.Repeated("--weight", "NODE=W", "set a node's relative share of the data, from 1 to 64 (default 1)");
+    private readonly Option<string[]> _zones = Symbols.Repeated("--zone", "NODE=ZONE", "set a node's zone, or remove it with NODE=");
+    private readonly Option<string?> _prefer = Symbols.Text("--prefer-zone", "A,B", "keep the primaries in the first of these zones that is healthy");
+    private readonly Option<bool> _noPrefer = Symbols.Flag("--no-prefer-zone", "spread the primaries over all zones again");
+    private readonly Option<bool> _regroup = Symbols.Flag("--regroup", "form teams of three nodes that share their partitions");
 
     public ClusterRebalanceCommand() : base("rebalance", "redistribute replicas across the nodes", "kvctl cluster rebalance --weight n4=2")
     {

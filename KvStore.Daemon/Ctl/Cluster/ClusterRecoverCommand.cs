@@ -18,9 +18,9 @@ internal sealed class ClusterRecoverCommand : CtlCommand
     /// <summary>The timeout is long because quarantined nodes have to read their WALs.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(10);
 
-    private readonly Option<string[]> _lost = Parameters.Repeated("--lost", "NODE", "a member whose data is permanently lost; it must be shut down");
-    private readonly Option<bool> _plan = Parameters.Flag("--plan", "dry run: show which replica each partition would recover from, and change nothing");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "skip the confirmation prompt; required when standard input is not a terminal");
+    private readonly Option<string[]> _lost = Symbols.Repeated("--lost", "NODE", "a member whose data is permanently lost; it must be shut down");
+    private readonly Option<bool> _plan = Symbols.Flag("--plan", "dry run: show which replica each partition would recover from, and change nothing");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "skip the confirmation prompt; required when standard input is not a terminal");
 
     public ClusterRecoverCommand()
         : base("recover", "force recovery after a permanent loss of quorum", "sudo kvctl cluster recover --lost host2 --lost host3 --plan")

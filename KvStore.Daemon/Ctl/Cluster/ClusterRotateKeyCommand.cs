@@ -10,9 +10,9 @@ namespace KvStore.Daemon.Ctl.Cluster;
 /// <summary>`cluster rotate-key`: replaces a cluster key that may have leaked, for example with the disk of a former member.</summary>
 internal sealed class ClusterRotateKeyCommand : AdminCommand
 {
-    private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old key, once all clients have new connection strings");
+    private readonly Option<bool> _finish = Symbols.Flag("--finish", "retire the old key, once all clients have new connection strings");
     private readonly Option<bool> _force =
-        Parameters.Flag("--force", "with --finish: proceed even if clients still use old connection strings; tokens that were not rotated are revoked");
+        Symbols.Flag("--force", "with --finish: proceed even if clients still use old connection strings; tokens that were not rotated are revoked");
 
     public ClusterRotateKeyCommand() : base("rotate-key", "rotate the cluster's TLS key", "sudo kvctl cluster rotate-key") =>
         AddOptions(_finish, _force);

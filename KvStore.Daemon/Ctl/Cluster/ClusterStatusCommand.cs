@@ -14,9 +14,9 @@ internal sealed class ClusterStatusCommand : CtlCommand
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
-    private readonly Option<bool> _watch = Parameters.Flag("--watch", "refresh every second; press q to quit");
+    private readonly Option<bool> _watch = Symbols.Flag("--watch", "refresh every second; press q to quit");
     private readonly Option<TimeSpan?> _wait =
-        Parameters.Duration("--wait", "wait up to this long for the cluster to be healthy, also while the node starts or waits for its cluster");
+        Symbols.Duration("--wait", "wait up to this long for the cluster to be healthy, also while the node starts or waits for its cluster");
 
     public ClusterStatusCommand() : base("status", "show the health of the cluster and its nodes", "kvctl cluster status --watch")
     {

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal abstract class InvitationCommand : CtlCommand
 {
     private readonly Option<bool> _plan = ChangeCommand.PlanOption();
-    private readonly Option<string?> _zone = Parameters.Text("--zone", "ZONE", "with --plan: the node.zone that the new node will have");
+    private readonly Option<string?> _zone = Symbols.Text("--zone", "ZONE", "with --plan: the node.zone that the new node will have");
 
     protected InvitationCommand(string name, string description, string example) : base(name, description, example) =>
         AddOptions(_plan, _zone);

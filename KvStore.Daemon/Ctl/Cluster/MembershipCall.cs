@@ -21,7 +21,7 @@ internal static class MembershipCall
     /// <summary>Elections take a second.</summary>
     private static readonly TimeSpan s_electionWait = TimeSpan.FromSeconds(5);
 
-    public static Option<string?> AddressOption() => Parameters.Text(
+    public static Option<string?> AddressOption() => Symbols.Text(
         "--address", "HOST[:PORT]", "address to advertise to peers and clients; use it if the host has several addresses or a preferred DNS name");
 
     /// <summary>Repeats the request until the node is a member, or until only other nodes are missing. Prints the last reply.</summary>

@@ -16,8 +16,8 @@ internal sealed class NodeDrainCommand : AdminCommand
     /// <summary>A leader transfer is quick, but takes seconds if the followers lag.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
-    private readonly Argument<string> _node = Parameters.Operand("NODE", "name of the node");
-    private readonly Option<bool> _undo = Parameters.Flag("--undo", "end the drain, so that the node can be a primary again");
+    private readonly Argument<string> _node = Symbols.Operand("NODE", "name of the node");
+    private readonly Option<bool> _undo = Symbols.Flag("--undo", "end the drain, so that the node can be a primary again");
 
     public NodeDrainCommand() : base("drain", "move a node's primaries to other nodes", "kvctl node drain n3")
     {

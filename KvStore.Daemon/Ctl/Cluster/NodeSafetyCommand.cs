@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Cluster;
 /// <summary>`node safe-to-stop` and `node safe-to-wipe`: checks whether quorum survives without some nodes, and whether other nodes have their data.</summary>
 internal sealed class NodeSafetyCommand : CtlCommand
 {
-    private readonly Argument<string[]> _nodes = Parameters.Operands("NODE", "names of the nodes");
+    private readonly Argument<string[]> _nodes = Symbols.Operands("NODE", "names of the nodes");
     private readonly Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> _check;
 
     private NodeSafetyCommand(string name, string description, Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> check)

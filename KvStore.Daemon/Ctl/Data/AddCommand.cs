@@ -9,10 +9,10 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`add KEY [N]`: adds to a counter, and prints the sum.</summary>
 internal sealed class AddCommand : CtlCommand
 {
-    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key of the counter");
-    private readonly Argument<string?> _amount = Parameters.OptionalNumber("N", "a 64-bit integer, which may be negative (default: 1)");
+    private readonly Argument<string> _key = Symbols.Operand("KEY", "the key of the counter");
+    private readonly Argument<string?> _amount = Symbols.OptionalNumber("N", "a 64-bit integer, which may be negative (default: 1)");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live, if the key does not exist yet");
+    private readonly Option<TimeSpan?> _ttl = Symbols.Duration("--ttl", "time to live, if the key does not exist yet");
     private readonly Option<long?> _min = Bound("--min", "change nothing if the sum would be below N");
     private readonly Option<long?> _max = Bound("--max", "change nothing if the sum would be above N");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
@@ -52,6 +52,6 @@ internal sealed class AddCommand : CtlCommand
             .RunAsync([key], WriteOperation.AddWithin(key, amount, min, max).Value);
     }
 
-    private static Option<long?> Bound(string name, string description) => Parameters.Word<long?>(
+    private static Option<long?> Bound(string name, string description) => Symbols.Word<long?>(
         name, "N", description, Amounts.Expected, (string word, out long? bound) => (bound = Amounts.Parse(word)) is not null, otherwise: null);
 }

@@ -13,12 +13,12 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`batch -|@FILE`: operations that take effect together. Input and output are JSON lines.</summary>
 internal sealed class BatchCommand : CtlCommand
 {
-    private readonly Argument<string> _source = Parameters.Operand("-|@FILE", "operations as JSON lines or a JSON array, from standard input (-) or a file");
+    private readonly Argument<string> _source = Symbols.Operand("-|@FILE", "operations as JSON lines or a JSON array, from standard input (-) or a file");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "set \"if_present\" in each operation that has no condition; implies --strong");
-    private readonly Option<bool> _printOld = Parameters.Flag("--print-old", "set \"print_old\" in each operation; implies --strong");
+    private readonly Option<bool> _ifPresent = Symbols.Flag("--if-present", "set \"if_present\" in each operation that has no condition; implies --strong");
+    private readonly Option<bool> _printOld = Symbols.Flag("--print-old", "set \"print_old\" in each operation; implies --strong");
     private readonly Option<bool> _perPartition =
-        Parameters.Flag("--per-partition", "allow keys from several partitions; the batch is then atomic per partition, each with its own outcome");
+        Symbols.Flag("--per-partition", "allow keys from several partitions; the batch is then atomic per partition, each with its own outcome");
 
     public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>A command that acts on one conflict.</summary>
 internal abstract class ConflictCommand : CtlCommand
 {
-    private readonly Argument<ConflictId> _id = Parameters.Operand(
+    private readonly Argument<ConflictId> _id = Symbols.Operand(
         "ID", "conflict ID, from 'kvctl conflicts list'", "the id of a conflict", (string word, out ConflictId id) => ConflictId.TryParse(word, out id));
 
     protected ConflictCommand(string name, string description, string example) : base(name, description, example) => Arguments.Add(_id);

@@ -14,8 +14,8 @@ internal sealed class ConflictsDeleteCommand : CtlCommand
 {
     private const int AtOnce = 128;
 
-    private readonly Argument<string[]> _ids = Parameters.OptionalOperands("ID", "conflict IDs, from 'kvctl conflicts list'");
-    private readonly Option<bool> _all = Parameters.Flag("--all", "delete all conflicts");
+    private readonly Argument<string[]> _ids = Symbols.OptionalOperands("ID", "conflict IDs, from 'kvctl conflicts list'");
+    private readonly Option<bool> _all = Symbols.Flag("--all", "delete all conflicts");
 
     public ConflictsDeleteCommand() : base("delete", "delete discarded writes for good", "kvctl conflicts delete 17.318.0")
     {

@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`conflicts list`: lists the discarded writes, the oldest of each partition first.</summary>
 internal sealed class ConflictsListCommand : CtlCommand
 {
-    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "list only the conflicts of this key");
+    private readonly Option<string?> _key = Symbols.Text("--key", "KEY", "list only the conflicts of this key");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list") =>

@@ -17,12 +17,12 @@ internal sealed class CopyCommand : CtlCommand
 {
     private const int MaxBytes = 64 << 20;
 
-    private readonly Argument<string> _from = Parameters.Name("FROM", "prefix of the keys to copy");
-    private readonly Argument<string> _to = Parameters.Name("TO", "prefix that replaces FROM in each key");
-    private readonly Option<bool> _overwrite = Parameters.Flag("--overwrite", "replace records under TO that differ");
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist under TO");
+    private readonly Argument<string> _from = Symbols.Name("FROM", "prefix of the keys to copy");
+    private readonly Argument<string> _to = Symbols.Name("TO", "prefix that replaces FROM in each key");
+    private readonly Option<bool> _overwrite = Symbols.Flag("--overwrite", "replace records under TO that differ");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "skip keys that already exist under TO");
     private readonly Option<string[]> _only =
-        Parameters.Repeated("--only", "NAME", "copy only this key, named without FROM");
+        Symbols.Repeated("--only", "NAME", "copy only this key, named without FROM");
     private readonly PlanOptions _plan = new();
 
     public CopyCommand() : base("copy", "copy the keys under a prefix to another", "kvctl copy shop/ '{shop}/' --plan")

@@ -9,8 +9,8 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. A missing key is not an error.</summary>
 internal sealed class DeleteCommand : CtlCommand
 {
-    private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
+    private readonly Argument<string[]> _keys = Symbols.OptionalOperands("KEY", "keys to delete");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
     private readonly WriteModeOptions _mode = new();
     private readonly KeyEncoding _keyBase64 = new("KEY and PREFIX are");
 

@@ -19,9 +19,9 @@ internal sealed class EditCommand : CtlCommand
     /// <summary>The launcher of a graphical editor takes up to this long to hand the file over.</summary>
     private static readonly TimeSpan s_immediateReturn = TimeSpan.FromSeconds(2);
 
-    private readonly Argument<string> _key = Parameters.Name("KEY", "key to edit or create");
+    private readonly Argument<string> _key = Symbols.Name("KEY", "key to edit or create");
     private readonly Option<bool> _force =
-        Parameters.Flag("--force", "save an emptied file, broken JSON or clear text over ciphertext without a question");
+        Symbols.Flag("--force", "save an emptied file, broken JSON or clear text over ciphertext without a question");
     private readonly PlanOptions _plan = new();
 
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
@@ -137,8 +137,8 @@ internal sealed class EditCommand : CtlCommand
         var trimmed = before.Span.TrimEnd(Blanks);
         if (!trimmed.IsEmpty && after.AsSpan().TrimEnd(Blanks).IsEmpty) return "file is empty";
         if (IsCiphertext(before.Span) && !IsCiphertext(after)) return "value was encrypted, and now is clear text or damaged";
-        if (trimmed is not [.., (byte)'}' or (byte)']'] || Input.JsonSyntax.BrokenLineOf(before) is not null) return null;
-        return Input.JsonSyntax.BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
+        if (trimmed is not [.., (byte)'}' or (byte)']'] || Input.JsonCheck.BrokenLineOf(before) is not null) return null;
+        return Input.JsonCheck.BrokenLineOf(after) is { } line ? $"value was valid JSON, and now has an error in line {line}" : null;
     }
 
     private static bool IsCiphertext(ReadOnlySpan<byte> value) =>

@@ -19,12 +19,12 @@ internal sealed class ExportCommand : CtlCommand
 {
     private const uint PageBytes = 4 << 20;
 
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "export only keys with this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "export only keys with this prefix");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool> _local =
-        Parameters.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
+        Symbols.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
 
-    private readonly Option<string> _format = Parameters.Word(
+    private readonly Option<string> _format = Symbols.Word(
         "--format", "kvd|env", "kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX", "kvd or env",
         (string word, out string format) => (format = word) is "kvd" or "env", otherwise: "kvd");
 
@@ -84,7 +84,7 @@ internal sealed class ExportCommand : CtlCommand
         // On a terminal, the printed records already show the progress.
         using var progress = context.Streams.OutIsTerminal || context.Settings.Json
             ? null
-            : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
+            : new ProgressBar(context, "exporting", () => (Interlocked.Read(ref bytes), null));
         await foreach (var page in context.ScanAsync(client, request, prefetches: true))
         {
             if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;

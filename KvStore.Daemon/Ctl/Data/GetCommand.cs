@@ -19,16 +19,16 @@ internal sealed class GetCommand : CtlCommand
     /// <summary>How many keys are read at once. Each value may have 16 MiB.</summary>
     private const int AtOnce = 32;
 
-    private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "keys to read");
+    private readonly Argument<string[]> _keys = Symbols.Operands("KEY", "keys to read");
     private readonly ReadModeOptions _mode = new();
     private readonly Option<string?> _default =
-        Parameters.Literal("--default", "VALUE", "print this for a key that does not exist, and succeed; a failed read still fails");
+        Symbols.Literal("--default", "VALUE", "print this for a key that does not exist, and succeed; a failed read still fails");
     private readonly Option<bool> _raw =
-        Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
+        Symbols.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
     private readonly Option<string?> _identity = AgeIdentity.Option();
 
-    private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(
+    private readonly Option<WireRevision?> _atLeast = Symbols.Word<WireRevision?>(
         "--at-least", "REVISION", "read your write: return data no older than this revision",
         "a revision (term.index@ms.counter.nID)",
         (string word, out WireRevision? value) =>
@@ -39,7 +39,7 @@ internal sealed class GetCommand : CtlCommand
         },
         otherwise: null);
 
-    private readonly Option<string?> _at = Parameters.Text(
+    private readonly Option<string?> _at = Symbols.Text(
         "--at", "WHEN", "read from the key's history, at a time, an age or a revision; under {etcd} also at an etcd revision. Implies --quorum");
 
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")

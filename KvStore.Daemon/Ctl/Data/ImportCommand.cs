@@ -20,17 +20,17 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
 internal sealed class ImportCommand : CtlCommand
 {
-    private readonly Argument<string> _source = Parameters.Operand(
+    private readonly Argument<string> _source = Symbols.Operand(
         "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
     private readonly PlanOptions _plan = new();
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "skip keys that already exist; implies --strong");
     private readonly Option<bool> _allowEmpty =
-        Parameters.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
-    private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "prepend this to every key");
+        Symbols.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
+    private readonly Option<long?> _offset = Symbols.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "prepend this to every key");
 
-    private readonly Option<ImportFormat?> _format = Parameters.Word<ImportFormat?>(
+    private readonly Option<ImportFormat?> _format = Symbols.Word<ImportFormat?>(
         "--format", "FORMAT",
         "kvd, etcd or consul for JSON (default: detected from the fields); "
         + "env or dotenv for NAME=VALUE lines by the rules of systemd or of the dotenv libraries",
@@ -123,7 +123,7 @@ internal sealed class ImportCommand : CtlCommand
     {
         try
         {
-            using var progress = new Progress(context, "importing", () => (0, null));
+            using var progress = new ProgressBar(context, "importing", () => (0, null));
             return await ImportInput.OfAsync(source, context.Interrupted);
         }
         catch (OperationCanceledException) when (parse.GetValue(_format) is not (ImportFormat.Env or ImportFormat.Dotenv))
@@ -218,7 +218,7 @@ internal sealed class ImportCommand : CtlCommand
         var canContinue = true;
         try
         {
-            using (new Progress(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
+            using (new ProgressBar(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
                 await CopyAsync(reader, offset, records, valueless, writer, move, context.Interrupted);
 
             canContinue = false;

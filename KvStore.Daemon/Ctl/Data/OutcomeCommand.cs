@@ -12,8 +12,8 @@ namespace KvStore.Daemon.Ctl.Data;
 internal sealed class OutcomeCommand : CtlCommand
 {
     private readonly Argument<IdempotencyId> _id =
-        Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, WriteModeOptions.TryParseId);
-    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key of the write (required)");
+        Symbols.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, WriteModeOptions.TryParseId);
+    private readonly Option<string?> _key = Symbols.Text("--key", "KEY", "a key of the write (required)");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public OutcomeCommand() : base("outcome", "check if a write was applied; abort it if not", "kvctl outcome 1795360600000:order-7 --key order/7")

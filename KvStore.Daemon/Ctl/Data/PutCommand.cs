@@ -11,16 +11,16 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`put KEY VALUE`: stores a value.</summary>
 internal sealed class PutCommand : CtlCommand
 {
-    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key, 1 to 4096 bytes");
-    private readonly Argument<string?> _value = Parameters.OptionalOperand(
+    private readonly Argument<string> _key = Symbols.Operand("KEY", "the key, 1 to 4096 bytes");
+    private readonly Argument<string?> _value = Symbols.OptionalOperand(
         "VALUE", "the value; - reads standard input and @FILE reads a file, unless -- comes between KEY and VALUE");
-    private readonly Option<string?> _literal = Parameters.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
+    private readonly Option<string?> _literal = Symbols.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live: the key expires after this duration");
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "write only if the key does not exist; implies --strong");
+    private readonly Option<TimeSpan?> _ttl = Symbols.Duration("--ttl", "time to live: the key expires after this duration");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "write only if the key does not exist; implies --strong");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
     private readonly Option<bool> _valueBase64 =
-        Parameters.Flag("--value-base64", "the value is base64-encoded, also if it is read from a file or standard input");
+        Symbols.Flag("--value-base64", "the value is base64-encoded, also if it is read from a file or standard input");
 
     public PutCommand() : base("put", "set the value of a key", "kvctl put user/42 Ada --ttl 30m")
     {

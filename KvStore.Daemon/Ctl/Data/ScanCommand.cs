@@ -11,17 +11,17 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`scan [PREFIX]`: records in key order, across partitions.</summary>
 internal sealed class ScanCommand : CtlCommand
 {
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "list only keys with this prefix");
-    private readonly Option<string?> _start = Parameters.Text("--start", "KEY", "start of the key range (inclusive)");
-    private readonly Option<string?> _end = Parameters.Text("--end", "KEY", "end of the key range (exclusive)");
-    private readonly Option<long?> _limit = Parameters.Number("--limit", "N", "stop after N records (default: print all)", 1, long.MaxValue);
-    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "print keys without values");
-    private readonly Option<bool> _null = Parameters.Flag("--null", "print only keys, NUL-terminated, for xargs -0");
-    private readonly Option<bool> _count = Parameters.Flag("--count", "print only the number of records");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "list only keys with this prefix");
+    private readonly Option<string?> _start = Symbols.Text("--start", "KEY", "start of the key range (inclusive)");
+    private readonly Option<string?> _end = Symbols.Text("--end", "KEY", "end of the key range (exclusive)");
+    private readonly Option<long?> _limit = Symbols.Number("--limit", "N", "stop after N records (default: print all)", 1, long.MaxValue);
+    private readonly Option<bool> _keysOnly = Symbols.Flag("--keys-only", "print keys without values");
+    private readonly Option<bool> _null = Symbols.Flag("--null", "print only keys, NUL-terminated, for xargs -0");
+    private readonly Option<bool> _count = Symbols.Flag("--count", "print only the number of records");
     private readonly ReadModeOptions _mode = new();
     private readonly KeyEncoding _keyBase64 = new("PREFIX, --start and --end are");
 
-    private readonly Option<ReadOnlyMemory<byte>?> _cursor = Parameters.Word<ReadOnlyMemory<byte>?>(
+    private readonly Option<ReadOnlyMemory<byte>?> _cursor = Symbols.Word<ReadOnlyMemory<byte>?>(
         "--cursor", "C", "continue a scan that stopped at its --limit; repeat its other options",
         "a cursor that kvctl printed",
         (string word, out ReadOnlyMemory<byte>? value) =>

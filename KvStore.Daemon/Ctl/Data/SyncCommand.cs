@@ -18,25 +18,25 @@ internal sealed class SyncCommand : CtlCommand
     private const string Examples = "kvctl sync ./config '{shop}/config/' --prune\n"
         + "kvctl sync shop.env '{shop}/env/' --wait 2m --undo-on-failure";
 
-    private readonly Argument<string> _source = Parameters.Name("SOURCE", "directory, or file of NAME=VALUE lines; - reads those from standard input");
-    private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of each key, which ends with a separator such as /");
-    private readonly Option<bool> _prune = Parameters.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
-    private readonly Option<bool> _trim = Parameters.Flag("--trim", "for a directory: remove the line break from each text file of one line");
-    private readonly Option<bool> _check = Parameters.Flag("--check", "as --plan, but exit with 10 if anything differs");
+    private readonly Argument<string> _source = Symbols.Name("SOURCE", "directory, or file of NAME=VALUE lines; - reads those from standard input");
+    private readonly Argument<string> _prefix = Symbols.Name("PREFIX", "start of each key, which ends with a separator such as /");
+    private readonly Option<bool> _prune = Symbols.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
+    private readonly Option<bool> _trim = Symbols.Flag("--trim", "for a directory: remove the line break from each text file of one line");
+    private readonly Option<bool> _check = Symbols.Flag("--check", "as --plan, but exit with 10 if anything differs");
     private readonly Option<string[]> _exclude =
-        Parameters.Repeated("--exclude", "PATTERN", "for a directory: neither store nor prune what matches, such as '*.swp' or /drafts/");
+        Symbols.Repeated("--exclude", "PATTERN", "for a directory: neither store nor prune what matches, such as '*.swp' or /drafts/");
     private readonly Option<bool> _tracked =
-        Parameters.Flag("--tracked", "for a directory in a git work tree: take only the files that git tracks");
-    private readonly Option<bool> _strict = Parameters.Flag(
+        Symbols.Flag("--tracked", "for a directory in a git work tree: take only the files that git tracks");
+    private readonly Option<bool> _strict = Symbols.Flag(
         "--strict", "write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets");
     private readonly Option<string?> _message =
-        Parameters.Text("--message", "TEXT", "a note for the history, such as a commit id");
-    private readonly Option<bool> _undo = Parameters.Flag(
+        Symbols.Text("--message", "TEXT", "a note for the history, such as a commit id");
+    private readonly Option<bool> _undo = Symbols.Flag(
         "--undo-on-failure", "with --wait: revert this change if a service that was current fails with it");
     private readonly PlanOptions _plan = new();
     private readonly RolloutOptions _rollout = new();
 
-    private readonly Option<string?> _format = Parameters.Word<string?>(
+    private readonly Option<string?> _format = Symbols.Word<string?>(
         "--format", "FORMAT", "for a file: env (default) or dotenv, as for import", "env or dotenv",
         (string word, out string? format) => (format = word) is "env" or "dotenv", otherwise: null);
 

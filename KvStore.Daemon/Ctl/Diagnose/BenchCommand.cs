@@ -21,24 +21,24 @@ internal sealed class BenchCommand : CtlCommand
     private const int MaxConnections = 1000;
     private static readonly TimeSpan s_defaultDuration = TimeSpan.FromSeconds(10);
 
-    private readonly Option<long?> _clients = Parameters.Number("--clients", "N", "number of clients (default 16)", 1, MaxLoops);
-    private readonly Option<long?> _depth = Parameters.Number("--depth", "D", "requests in flight per client (default 1)", 1, 1000);
-    private readonly Option<long?> _connections = Parameters.Number(
+    private readonly Option<long?> _clients = Symbols.Number("--clients", "N", "number of clients (default 16)", 1, MaxLoops);
+    private readonly Option<long?> _depth = Symbols.Number("--depth", "D", "requests in flight per client (default 1)", 1, 1000);
+    private readonly Option<long?> _connections = Symbols.Number(
         "--connections", "N", "connections per node, shared by the clients (default 1)", 1, MaxConnections);
 
-    private readonly Option<long?> _rate = Parameters.Number(
+    private readonly Option<long?> _rate = Symbols.Number(
         "--rate", "N", "open-loop load: start N operations per second, and measure latency from each scheduled start", 1, 10_000_000);
 
-    private readonly Option<long?> _ops = Parameters.Number("--ops", "N", "stop after N operations", 1, long.MaxValue);
-    private readonly Option<TimeSpan?> _duration = Parameters.Duration("--duration", "stop after this time (default 10s)");
+    private readonly Option<long?> _ops = Symbols.Number("--ops", "N", "stop after N operations", 1, long.MaxValue);
+    private readonly Option<TimeSpan?> _duration = Symbols.Duration("--duration", "stop after this time (default 10s)");
 
-    private readonly Option<OperationMix> _mix = Parameters.Word<OperationMix>(
+    private readonly Option<OperationMix> _mix = Symbols.Word<OperationMix>(
         "--mix", "get=W,put=W", "relative weights of the operations (default get=95,put=5)", "weights such as get=95,put=5", OperationMix.TryParse,
         new OperationMix(95, 5));
 
-    private readonly Option<long?> _keys = Parameters.Number("--keys", "N", "number of distinct keys (default 100000)", 1, MaxKeys);
+    private readonly Option<long?> _keys = Symbols.Number("--keys", "N", "number of distinct keys (default 100000)", 1, MaxKeys);
 
-    private readonly Option<int?> _valueSize = Parameters.Word<int?>(
+    private readonly Option<int?> _valueSize = Symbols.Word<int?>(
         "--value-size", "B", "value size in bytes (default 256)", $"a size from 0 to {Limits.ValueBytes} such as 256 or 4KiB",
         (string word, out int? value) =>
         {
@@ -48,13 +48,13 @@ internal sealed class BenchCommand : CtlCommand
         },
         otherwise: null);
 
-    private readonly Option<double> _zipf = Parameters.Word<double>(
+    private readonly Option<double> _zipf = Symbols.Word<double>(
         "--zipf", "S", "Zipf exponent of the key distribution; 0 is uniform (default 0)", "a number from 0 to 5",
         (string word, out double value) =>
             double.TryParse(word, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out value) && value <= 5,
         otherwise: 0);
 
-    private readonly Option<bool> _noFill = Parameters.Flag("--no-fill", "do not preload the keys; gets may then miss");
+    private readonly Option<bool> _noFill = Symbols.Flag("--no-fill", "do not preload the keys; gets may then miss");
     private readonly WriteModeOptions _write = new();
     private readonly ReadModeOptions _read = new();
 

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 internal sealed class CheckCommand : CtlCommand
 {
     private readonly Option<TimeSpan?> _snapshotAge =
-        Parameters.Duration("--snapshot-age", "warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing");
+        Symbols.Duration("--snapshot-age", "warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing");
 
     public CheckCommand() : base("check", "run a health check for Nagios or Icinga", "kvctl check --snapshot-age 36h")
     {

@@ -9,17 +9,17 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 /// <summary>`du [PREFIX]`: shows the keys and bytes of each folder, and the largest keys.</summary>
 internal sealed class DuCommand : CtlCommand
 {
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "count only the keys with this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "count only the keys with this prefix");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
-    private readonly Option<string> _separator = Parameters.Word<string>(
+    private readonly Option<string> _separator = Symbols.Word<string>(
         "--separator", "TEXT", "what ends the name of a folder, such as : (default: /)",
         $"a text of 1 to {SizesRequest.MaxSeparatorBytes} bytes",
         (word, out text) => RawArguments.ToBytes(text = word).Length is > 0 and <= SizesRequest.MaxSeparatorBytes,
         otherwise: "/");
 
     private readonly Option<long?> _limit =
-        Parameters.Number("--limit", "N", $"list the N largest folders (default: {SizeSurvey.DefaultFolders})", 1, SizeSurvey.MaxFolders);
+        Symbols.Number("--limit", "N", $"list the N largest folders (default: {SizeSurvey.DefaultFolders})", 1, SizeSurvey.MaxFolders);
 
     public DuCommand() : base("du", "show the largest folders and keys", "kvctl du {shop}/")
     {

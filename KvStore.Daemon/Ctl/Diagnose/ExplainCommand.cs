@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 /// <summary>`explain KEY`: shows the key's partition, the state of its replicas, and which requests would succeed now.</summary>
 internal sealed class ExplainCommand : CtlCommand
 {
-    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key; it need not exist");
+    private readonly Argument<string> _key = Symbols.Operand("KEY", "the key; it need not exist");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public ExplainCommand() : base("explain", "show a key's partition and its replicas' state", "kvctl explain user/42")

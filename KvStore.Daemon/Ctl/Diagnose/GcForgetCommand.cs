@@ -13,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 /// </summary>
 internal sealed class GcForgetCommand : AdminCommand
 {
-    private readonly Argument<string> _number = Parameters.Operand("NUMBER", "ID of the removed node, from 'kvctl gc why'");
+    private readonly Argument<string> _number = Symbols.Operand("NUMBER", "ID of the removed node, from 'kvctl gc why'");
 
     public GcForgetCommand() : base("forget", "stop keeping tombstones for a removed node", "kvctl gc forget 4") => Arguments.Add(_number);
 

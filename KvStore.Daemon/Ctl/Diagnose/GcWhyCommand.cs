@@ -14,9 +14,9 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 /// <summary>`gc why`: shows what holds back the GC horizon.</summary>
 internal sealed class GcWhyCommand : CtlCommand
 {
-    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "check only the partition of this key");
+    private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "check only the partition of this key");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
-    private readonly Option<long?> _partition = Parameters.Number("--partition", "N", "check only this partition", 0, ushort.MaxValue);
+    private readonly Option<long?> _partition = Symbols.Number("--partition", "N", "check only this partition", 0, ushort.MaxValue);
 
     public GcWhyCommand() : base("why", "show what blocks garbage collection of tombstones", "kvctl gc why")
     {

@@ -13,12 +13,12 @@ internal sealed class LeasesCommand : CtlCommand
 {
     private const int RevocationsAtOnce = 128;
 
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "list only leases whose name has this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "list only leases whose name has this prefix");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
 
-    private readonly Option<string?> _owner = Parameters.Text("--owner", "TOKEN", "only the leases that this token has granted");
-    private readonly Option<bool> _revoke = Parameters.Flag("--revoke", "revoke these leases, which deletes their keys; needs PREFIX or --owner");
-    private readonly Option<bool> _force = Parameters.Flag("--force", "with --revoke: also revoke locks, although their holders may still run");
+    private readonly Option<string?> _owner = Symbols.Text("--owner", "TOKEN", "only the leases that this token has granted");
+    private readonly Option<bool> _revoke = Symbols.Flag("--revoke", "revoke these leases, which deletes their keys; needs PREFIX or --owner");
+    private readonly Option<bool> _force = Symbols.Flag("--force", "with --revoke: also revoke locks, although their holders may still run");
 
     public LeasesCommand() : base("leases", "list leases, and who holds each lock", "kvctl leases jobs/")
     {

@@ -19,7 +19,7 @@ internal sealed class RepairCommand : CtlCommand
     /// <summary>A request may take longer than the one before it. The first has no slack, so that the nodes read everything again.</summary>
     private static readonly TimeSpan s_slack = TimeSpan.FromSeconds(1);
 
-    private readonly Argument<string?> _node = Parameters.OptionalOperand("NODE", "scrub only the partitions of this node");
+    private readonly Argument<string?> _node = Symbols.OptionalOperand("NODE", "scrub only the partitions of this node");
 
     public RepairCommand() : base("repair", "compare all replicas now; replace corrupt ones", "kvctl repair") => Arguments.Add(_node);
 
@@ -73,7 +73,7 @@ internal sealed class RepairCommand : CtlCommand
         }
         else if (context.Streams.ErrorIsTerminal)
         {
-            context.Streams.Error.Write(Progress.ClearLine + (progress.IsDone ? "" : RepairDocument.Line(progress)));
+            context.Streams.Error.Write(ProgressBar.ClearLine + (progress.IsDone ? "" : RepairDocument.Line(progress)));
         }
     }
 }

@@ -16,7 +16,7 @@ internal sealed class TopCommand : CtlCommand
     /// <summary>The first rates need some time between two samples.</summary>
     private static readonly TimeSpan s_firstInterval = TimeSpan.FromMilliseconds(300);
 
-    private readonly Option<string?> _by = Parameters.Word<string?>(
+    private readonly Option<string?> _by = Symbols.Word<string?>(
         "--by", "WHAT", "node (default), token for the busiest clients, or key for the busiest keys", "node, token or key",
         (string word, out string? by) => (by = word) is "node" or "token" or "key", otherwise: null);
 

@@ -17,11 +17,11 @@ internal sealed class HistoryEnableCommand : AdminCommand
     private readonly PolicyScope _scope = new("start of the keys");
 
     private readonly Option<long?> _keep =
-        Parameters.Number("--keep", "N", $"the most changes of one key (default {HistoryPolicy.DefaultKeep})", 2, HistoryPolicy.MaxKeep);
+        Symbols.Number("--keep", "N", $"the most changes of one key (default {HistoryPolicy.DefaultKeep})", 2, HistoryPolicy.MaxKeep);
 
-    private readonly Option<TimeSpan?> _for = Parameters.Duration("--for", "how long a replaced or deleted value is kept (default 30d; with --manual 7d)");
+    private readonly Option<TimeSpan?> _for = Symbols.Duration("--for", "how long a replaced or deleted value is kept (default 30d; with --manual 7d)");
 
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before past values are deleted");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask on a terminal before past values are deleted");
 
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
@@ -96,7 +96,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
 internal sealed class HistoryDisableCommand : AdminCommand
 {
     private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask on a terminal");
 
     public HistoryDisableCommand() : base("disable", "end the history of a prefix, and delete it", "kvctl history disable '{shop}/'")
     {
@@ -129,7 +129,7 @@ internal sealed class HistoryDisableCommand : AdminCommand
 /// <summary>`history list`: lists the policies.</summary>
 internal sealed class HistoryListCommand : CtlCommand
 {
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only the policies that apply under this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "only the policies that apply under this prefix");
 
     public HistoryListCommand() : base("list", "list the prefixes that have a history", "kvctl history list") => Arguments.Add(_prefix);
 

@@ -13,9 +13,9 @@ internal sealed class HistoryPurgeCommand : AdminCommand
 {
     private const int AtOnce = 32;
 
-    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "key whose past values must go");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "purge all keys with this prefix");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "with --prefix: do not ask on a terminal");
+    private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "key whose past values must go");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "purge all keys with this prefix");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "with --prefix: do not ask on a terminal");
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public HistoryPurgeCommand() : base("purge", "delete the past values of keys", "kvctl history purge '{shop}/env/PASSWORD'")

@@ -12,10 +12,10 @@ namespace KvStore.Daemon.Ctl.History;
 /// <summary>`history show`: lists the changes of a key or under a prefix, newest first.</summary>
 internal sealed class HistoryShowCommand : CtlCommand
 {
-    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "key whose changes are listed");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "list the changes of all keys with this prefix");
-    private readonly Option<string?> _since = Parameters.Text("--since", "TIME", "only changes after this time or age, such as 14:30 or 1h");
-    private readonly Option<bool> _diff = Parameters.Flag("--diff", "show the changed lines of each value");
+    private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "key whose changes are listed");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "list the changes of all keys with this prefix");
+    private readonly Option<string?> _since = Symbols.Text("--since", "TIME", "only changes after this time or age, such as 14:30 or 1h");
+    private readonly Option<bool> _diff = Symbols.Flag("--diff", "show the changed lines of each value");
     private readonly Option<bool> _showSecrets = SecretKeys.Option();
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 

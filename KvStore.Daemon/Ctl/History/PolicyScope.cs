@@ -8,12 +8,12 @@ namespace KvStore.Daemon.Ctl.History;
 /// <summary>The words that name a policy: PREFIX, --all or --manual.</summary>
 internal sealed class PolicyScope(string prefixHelp)
 {
-    public Argument<string?> Prefix { get; } = Parameters.OptionalOperand("PREFIX", prefixHelp);
+    public Argument<string?> Prefix { get; } = Symbols.OptionalOperand("PREFIX", prefixHelp);
 
-    public Option<bool> All { get; } = Parameters.Flag("--all", "instead of PREFIX: the policy for all changes of all keys");
+    public Option<bool> All { get; } = Symbols.Flag("--all", "instead of PREFIX: the policy for all changes of all keys");
 
     public Option<bool> Manual { get; } =
-        Parameters.Flag("--manual", "instead of PREFIX: the policy for the changes of kvctl and the key browser, which a new cluster has");
+        Symbols.Flag("--manual", "instead of PREFIX: the policy for the changes of kvctl and the key browser, which a new cluster has");
 
     public static string NameOf(ReadOnlySpan<byte> prefix, bool isManual) =>
         isManual ? "manual changes" : prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix)}'";

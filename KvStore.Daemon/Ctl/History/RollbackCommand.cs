@@ -12,13 +12,13 @@ namespace KvStore.Daemon.Ctl.History;
 /// <summary>`rollback`: gives a key, or the keys with a prefix, the records that their history shows.</summary>
 internal sealed class RollbackCommand : RevertingCommand
 {
-    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "key whose last change is undone");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "roll back all keys with this prefix; needs --to");
-    private readonly Option<string?> _to = Parameters.Text("--to", "WHEN", "a time or an age, such as 14:31 or 10m; for one key also a revision");
+    private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "key whose last change is undone");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "roll back all keys with this prefix; needs --to");
+    private readonly Option<string?> _to = Symbols.Text("--to", "WHEN", "a time or an age, such as 14:31 or 10m; for one key also a revision");
     private readonly Option<bool> _skip =
-        Parameters.Flag("--skip-incomplete", "with --prefix: leave the keys whose history does not reach back as they are, and exit with 10 then");
+        Symbols.Flag("--skip-incomplete", "with --prefix: leave the keys whose history does not reach back as they are, and exit with 10 then");
     private readonly Option<bool> _recorded =
-        Parameters.Flag("--recorded-times", "go by the times that 'history show' lists, although the clocks have jumped or differ");
+        Symbols.Flag("--recorded-times", "go by the times that 'history show' lists, although the clocks have jumped or differ");
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public RollbackCommand() : base("rollback", "return keys to their values at a time", "kvctl rollback --prefix '{shop}/' --to 10m --plan")

@@ -12,11 +12,11 @@ namespace KvStore.Daemon.Ctl.History;
 /// <summary>`undo`: lists the recent manual commands. `undo ID` gives the keys of one their previous records.</summary>
 internal sealed class UndoCommand : RevertingCommand
 {
-    private readonly Argument<string?> _id = Parameters.OptionalOperand("ID", "the command to undo; without it, kvctl lists the ids");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "look only at the keys with this prefix");
+    private readonly Argument<string?> _id = Symbols.OptionalOperand("ID", "the command to undo; without it, kvctl lists the ids");
+    private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "look only at the keys with this prefix");
     private readonly Option<bool> _skip =
-        Parameters.Flag("--skip-incomplete", "leave out the keys that cannot be restored, and exit with 10 then");
-    private readonly Option<string?> _by = Parameters.Text(
+        Symbols.Flag("--skip-incomplete", "leave out the keys that cannot be restored, and exit with 10 then");
+    private readonly Option<string?> _by = Symbols.Text(
         "--by", "AUTHOR", $"if several authors have used ID: the name of a token, or {RecordedCommand.WithoutToken}");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool>[] _withId;

@@ -22,7 +22,7 @@ internal static class LeaseOptions
         "--wait", $"{description}; 0 tries once (default: no limit)", "0 or a duration up to 30d, such as 5s", 0, LongestWaitMs, Timeout.InfiniteTimeSpan);
 
     private static Option<TimeSpan> Duration(string name, string description, string expected, long leastMs, long mostMs, TimeSpan otherwise) =>
-        Parameters.Word(name, "DURATION", description, expected,
+        Symbols.Word(name, "DURATION", description, expected,
             (string word, out TimeSpan value) =>
             {
                 var ok = DurationText.TryParse(word == "0" ? "0s" : word, out var ms) && ms >= leastMs && ms <= mostMs;

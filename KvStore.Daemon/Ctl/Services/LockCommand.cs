@@ -12,11 +12,11 @@ namespace KvStore.Daemon.Ctl.Services;
 /// <summary>`lock KEY -- CMD` runs a command while it holds a lock. `lock KEY --evict` makes the holder give it up.</summary>
 internal sealed class LockCommand : CtlCommand
 {
-    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key of the lock");
+    private readonly Argument<string> _key = Symbols.Operand("KEY", "the key of the lock");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
-    private readonly Option<string?> _value = Parameters.Literal("--value", "TEXT", "the value of the lock, which names its holder (default: host and pid)");
-    private readonly Option<bool> _evict = Parameters.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
+    private readonly Option<string?> _value = Symbols.Literal("--value", "TEXT", "the value of the lock, which names its holder (default: host and pid)");
+    private readonly Option<bool> _evict = Symbols.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public LockCommand()

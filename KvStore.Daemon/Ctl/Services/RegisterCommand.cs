@@ -11,11 +11,11 @@ namespace KvStore.Daemon.Ctl.Services;
 /// <summary>`register KEY VALUE... -- CMD`: records that exist while a command runs.</summary>
 internal sealed class RegisterCommand : CtlCommand
 {
-    private readonly Argument<string[]> _pairs = Parameters.Operands("KEY VALUE", "the records; each value is taken literally");
+    private readonly Argument<string[]> _pairs = Symbols.Operands("KEY VALUE", "the records; each value is taken literally");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the records outlive");
     private readonly Option<string?> _check = HealthCheck.Option("keep the records only");
     private readonly KeyEncoding _keyBase64 = new("each KEY is");
-    private readonly Option<bool> _valueBase64 = Parameters.Flag("--value-base64", "each VALUE is base64-encoded");
+    private readonly Option<bool> _valueBase64 = Symbols.Flag("--value-base64", "each VALUE is base64-encoded");
 
     public RegisterCommand() : base("register", "keep records while a command runs", "kvctl register web/host1 10.0.0.7:8080 -- /usr/bin/web")
     {

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Services;
 internal sealed class ServicesCommand : CtlCommand
 {
     private readonly Argument<string?> _prefix =
-        Parameters.OptionalOperand("PREFIX", "only the services that watch keys with this prefix");
+        Symbols.OptionalOperand("PREFIX", "only the services that watch keys with this prefix");
     private readonly RolloutOptions _rollout = new();
 
     public ServicesCommand()

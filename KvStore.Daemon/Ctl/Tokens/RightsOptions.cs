@@ -15,7 +15,7 @@ internal sealed class RightsOptions
     /// <param name="write">How the help names the role write.</param>
     public RightsOptions(string write)
     {
-        Role = Parameters.Word<AccessRole?>(
+        Role = Symbols.Word<AccessRole?>(
             "--role", "ROLE", $"monitor (status only), read, {write}, or backup (read, and save snapshots)",
             "monitor, read, write or backup", TryParseRole, otherwise: null);
         Role.CompletionSources.Clear();
@@ -25,10 +25,10 @@ internal sealed class RightsOptions
     public Option<AccessRole?> Role { get; }
 
     public Option<string[]> Prefixes { get; } =
-        Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
+        Symbols.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
 
     public Option<string[]> ReadPrefixes { get; } =
-        Parameters.Repeated("--read-prefix", "PREFIX", "beside --prefix: also let it read keys with this prefix");
+        Symbols.Repeated("--read-prefix", "PREFIX", "beside --prefix: also let it read keys with this prefix");
 
     /// <summary>An older node would take the request for malformed, and name no remedy.</summary>
     /// <exception cref="KvException">A member may run an older release.</exception>

@@ -13,12 +13,12 @@ namespace KvStore.Daemon.Ctl.Tokens;
 internal sealed class TokenCreateCommand : AdminCommand
 {
     private readonly Argument<string> _name =
-        Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
+        Symbols.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly RightsOptions _rights = new("write (default)");
-    private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");
-    private readonly Option<string?> _secretFile = Parameters.Text(
+    private readonly Option<TimeSpan?> _expires = Symbols.Duration("--expires", "expire the token after this duration");
+    private readonly Option<string?> _secretFile = Symbols.Text(
         "--secret-file", "FILE", "derive the token's secret from NAME and this file, such as the output of 'kvctl cluster new-secret', instead of drawing it");
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "succeed without a change if the token exists as asked");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "succeed without a change if the token exists as asked");
 
     public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix {shop}/")
     {

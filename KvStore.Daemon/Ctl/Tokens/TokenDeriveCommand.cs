@@ -12,11 +12,11 @@ namespace KvStore.Daemon.Ctl.Tokens;
 /// <summary>`token derive`: computes the connection string of a token from files. It contacts no node, so the cluster need not exist yet.</summary>
 internal sealed class TokenDeriveCommand : CtlCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token");
+    private readonly Argument<string> _name = Symbols.Operand("NAME", "name of the token");
     private readonly Option<string?> _members =
-        Parameters.Text("--members", "LIST", "the nodes as HOST:PORT, or as HOST for port 7400, separated by commas");
-    private readonly Option<string?> _clusterSecret = Parameters.Text("--cluster-secret", "FILE", "the file with the cluster's secret");
-    private readonly Option<string?> _secretFile = Parameters.Text("--secret-file", "FILE", "the file that 'kvctl token create --secret-file' gets");
+        Symbols.Text("--members", "LIST", "the nodes as HOST:PORT, or as HOST for port 7400, separated by commas");
+    private readonly Option<string?> _clusterSecret = Symbols.Text("--cluster-secret", "FILE", "the file with the cluster's secret");
+    private readonly Option<string?> _secretFile = Symbols.Text("--secret-file", "FILE", "the file that 'kvctl token create --secret-file' gets");
 
     public TokenDeriveCommand() : base(
         "derive", "print a token's connection string without a cluster",

@@ -13,9 +13,9 @@ internal sealed class TokenRevokeCommand : AdminCommand
 {
     private const string Effect = "Its clients lose access, and the services that kvctl runs with it stop";
 
-    private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
-    private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not warn on a terminal if clients are connected");
+    private readonly Argument<string> _name = Symbols.Name("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Option<bool> _ifPresent = Symbols.Flag("--if-present", "succeed without a change if there is no such token");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not warn on a terminal if clients are connected");
 
     public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")
     {

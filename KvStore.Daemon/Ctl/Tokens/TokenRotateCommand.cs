@@ -11,12 +11,12 @@ namespace KvStore.Daemon.Ctl.Tokens;
 /// <summary>`token rotate`: issues a new secret for a token. The old one stays valid until the operator passes --finish.</summary>
 internal sealed class TokenRotateCommand : AdminCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
-    private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old secret, once all clients have the new connection string");
-    private readonly Option<bool> _force = Parameters.Flag(
+    private readonly Argument<string> _name = Symbols.Operand("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Option<bool> _finish = Symbols.Flag("--finish", "retire the old secret, once all clients have the new connection string");
+    private readonly Option<bool> _force = Symbols.Flag(
         "--force", "with --finish: proceed even if clients still use the old secret; without --finish: reissue the new connection string if you lost it");
 
-    private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration, instead of at its present date");
+    private readonly Option<TimeSpan?> _expires = Symbols.Duration("--expires", "expire the token after this duration, instead of at its present date");
 
     public TokenRotateCommand() : base("rotate", "issue a new secret for a token", "sudo kvctl token rotate shop")
     {

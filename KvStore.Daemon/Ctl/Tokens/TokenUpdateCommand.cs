@@ -15,15 +15,15 @@ internal sealed class TokenUpdateCommand : AdminCommand
 {
     private const string Sample = "sudo kvctl token update shop --prefix {shop}/state/ --read-prefix {shop}/env/";
 
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Argument<string> _name = Symbols.Operand("NAME", "name of the token, from 'kvctl token list'");
     private readonly RightsOptions _rights = new("write");
     private readonly Option<string[]> _addPrefixes =
-        Parameters.Repeated("--add-prefix", "PREFIX", "add a prefix, and keep the others");
+        Symbols.Repeated("--add-prefix", "PREFIX", "add a prefix, and keep the others");
     private readonly Option<string[]> _addReadPrefixes =
-        Parameters.Repeated("--add-read-prefix", "PREFIX", "add a read prefix, and keep the others");
-    private readonly Option<bool> _noReadPrefix = Parameters.Flag("--no-read-prefix", "remove all read prefixes");
+        Symbols.Repeated("--add-read-prefix", "PREFIX", "add a read prefix, and keep the others");
+    private readonly Option<bool> _noReadPrefix = Symbols.Flag("--no-read-prefix", "remove all read prefixes");
     private readonly Option<bool> _allKeys =
-        Parameters.Flag("--all-keys", "remove all prefixes, so that the role applies to every key");
+        Symbols.Flag("--all-keys", "remove all prefixes, so that the role applies to every key");
 
     public TokenUpdateCommand() : base("update", "change the role or the prefixes of a token", Sample)
     {

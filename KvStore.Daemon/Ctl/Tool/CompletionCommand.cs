@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Tool;
 internal sealed class CompletionCommand : CtlCommand
 {
     private readonly Command _root;
-    private readonly Argument<string> _shell = Parameters.Operand("SHELL", "bash, zsh or fish");
+    private readonly Argument<string> _shell = Symbols.Operand("SHELL", "bash, zsh or fish");
 
     public CompletionCommand(Command root) : base("completion", "print a shell completion script", "kvctl completion bash")
     {

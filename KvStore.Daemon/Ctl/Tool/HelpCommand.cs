@@ -9,8 +9,8 @@ namespace KvStore.Daemon.Ctl.Tool;
 internal sealed class HelpCommand : CtlCommand
 {
     private readonly ToolCommand _root;
-    private readonly Argument<string[]> _command = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
-    private readonly Option<bool> _manual = Parameters.Flag("--man", "print the whole help as a man page: kvctl help --man | man -l -");
+    private readonly Argument<string[]> _command = Symbols.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
+    private readonly Option<bool> _manual = Symbols.Flag("--man", "print the whole help as a man page: kvctl help --man | man -l -");
 
     public HelpCommand(ToolCommand root) : base("help", "show help for a command", "kvctl help cluster init")
     {

@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Tool;
 /// <summary>`schema NAME`: the JSON Schema of one kind of document.</summary>
 internal sealed class SchemaCommand : CtlCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", $"one of: {string.Join(", ", Schemas.Names)}");
+    private readonly Argument<string> _name = Symbols.Operand("NAME", $"one of: {string.Join(", ", Schemas.Names)}");
 
     public SchemaCommand() : base("schema", "print the JSON Schema of a --json document", "kvctl schema write")
     {

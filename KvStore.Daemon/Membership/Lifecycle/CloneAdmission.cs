@@ -6,6 +6,7 @@ using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 

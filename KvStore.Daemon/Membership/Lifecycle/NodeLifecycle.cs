@@ -33,7 +33,7 @@ internal sealed class NodeLifecycle : IDisposable
     /// <summary>The refusal that clients and peers get while this node starts.</summary>
     public const string Starting = "this node is starting: it reads its log";
 
-    private const string WhatToDo = "'A recover by mistake' in docs/operations.md says what to do";
+    private const string WhatToDo = "docs/runbooks/mistaken-recovery.md says what to do";
 
     private const long NewMemberNs = 5_000_000_000;
 

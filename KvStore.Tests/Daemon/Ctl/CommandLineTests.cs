@@ -143,7 +143,7 @@ public sealed class CommandLineTests
     [Test]
     public async Task Help_goes_to_standard_output_and_lists_the_commands_of_this_build_alone()
     {
-        var run = await CtlRun.OfAsync("--help");
+        var run = await CtlRun.OfAsync("help");
         run.Code.ShouldBe(ExitCode.Done);
         run.Error.ShouldBeEmpty();
         GoldenFile.Check("help.txt", run.Out);
@@ -161,7 +161,8 @@ public sealed class CommandLineTests
         run.Out.ShouldContain("'kvctl help' lists all commands");
     }
 
-    [TestCase("help", "--help")]
+    [TestCase("", "--help")]
+    [TestCase("", "-h")]
     [TestCase("cluster", "cluster --help")]
     [TestCase("help cluster init", "cluster init --help")]
     public async Task Help_comes_in_whatever_way_it_is_asked_for(string line, string same)

@@ -1,5 +1,6 @@
 using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
+using KvStore.Protocol.Links;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;

@@ -38,7 +38,7 @@ public sealed class ForcedRecoveryAdviceTests
             [first with { Status = first.Status! with { State = NodeState.Superseded } }, Samples.Answering(topology, 2), Samples.Answering(topology, 3)]);
         cluster.Members[0].Findings.ShouldHaveSingleItem().ShouldSatisfyAllConditions(
             finding => finding.What.ShouldBe("is quarantined, because the others continue without it"),
-            finding => finding.Advice.ShouldContain("'A recover by mistake' in docs/operations.md"));
+            finding => finding.Advice.ShouldContain("docs/runbooks/mistaken-recovery.md"));
 
         // In the first node's topology, the others have the vacant slots of lost nodes.
         topology = HealthSamples.Lost.Topology;
@@ -65,7 +65,7 @@ public sealed class ForcedRecoveryAdviceTests
             "n2 was declared lost, but is running and may have newer writes, n3 was declared lost, but is running and may have newer writes; "
             + "16 of 16 partitions refuse strong writes");
         cluster.Members.Skip(1).ShouldAllBe(member => member.IsVacant && member.State == HealthState.CutOff
-            && member.Findings.Single().Advice.EndsWith("Before you delete any data, read 'A recover by mistake' in docs/operations.md."));
+            && member.Findings.Single().Advice.EndsWith("Before you delete any data, read docs/runbooks/mistaken-recovery.md."));
         cluster.Advice.ShouldBeEmpty();
     }
 
@@ -81,7 +81,7 @@ public sealed class ForcedRecoveryAdviceTests
         var back = new MemberAnswer(topology.Members[2], new StatusReply { Node = 3, State = NodeState.Superseded });
         var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Silent(topology, 2), back]);
         cluster.Advice.ShouldStartWith("n2 may still be running: check the network first. Start the nodes that are stopped.");
-        cluster.Members[2].Findings.ShouldHaveSingleItem().Advice.ShouldContain("'A recover by mistake'");
+        cluster.Members[2].Findings.ShouldHaveSingleItem().Advice.ShouldContain("mistaken-recovery.md");
     }
 
     /// <summary>n2 was declared lost. n3 may come back, too.</summary>

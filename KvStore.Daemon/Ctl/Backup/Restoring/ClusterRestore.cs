@@ -72,7 +72,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         HasBegun = true;
         try
         {
-            using var writing = Progress.Logged(context, "restoring", () => snapshot.Done);
+            using var writing = ProgressBar.Logged(context, "restoring", () => snapshot.Done);
             foreach (var put in snapshot.Records())
             {
                 if (put.ExpiresAtMs is 0 || put.ExpiresAtMs > nowMs) await writer.AddAsync(put, position: 0);
@@ -88,7 +88,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         }
 
         var export = new ClusterExport(client, partitions, (_, _, _, _) => { });
-        using var comparing = Progress.Logged(context, "comparing", () => export.Done);
+        using var comparing = ProgressBar.Logged(context, "comparing", () => export.Done);
         var cluster = new SnapshotEnd(0, await export.RunAsync(context.Retry, pin: null, context.Interrupted));
         return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.Tally(), cluster.Tally) { Source = snapshot.End };
     }

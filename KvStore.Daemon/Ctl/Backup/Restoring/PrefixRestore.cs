@@ -69,7 +69,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     /// <summary>Returns the number of saved records.</summary>
     private long Compare(KeyPlan plan)
     {
-        using var progress = Progress.Logged(context, "comparing", () => snapshot.Done);
+        using var progress = ProgressBar.Logged(context, "comparing", () => snapshot.Done);
         var (nowMs, saved) = (BulkWriter.NowMs(client), 0L);
         foreach (var put in Saved)
         {
@@ -97,7 +97,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
             OnConflict = changed.Enqueue,
         };
         _writer = writer;
-        using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
+        using var progress = ProgressBar.Logged(context, "restoring", () => snapshot.Done);
         foreach (var put in plan.Counts.Added + plan.Counts.Replaced == 0 ? [] : Saved)
         {
             if (plan.ConditionOf(put.Key.Span) is not { } condition) continue;

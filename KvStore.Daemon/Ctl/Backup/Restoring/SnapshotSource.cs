@@ -19,8 +19,8 @@ internal sealed record PointFiles(string Snapshot, ChainFile[] Increments, Func<
 internal sealed class SnapshotSource
 {
     private readonly Argument<string> _file =
-        Parameters.Operand("FILE", "a snapshot, an increment, a directory of snapshots, or - for standard input");
-    private readonly Option<string?> _at = Parameters.Literal(
+        Symbols.Operand("FILE", "a snapshot, an increment, a directory of snapshots, or - for standard input");
+    private readonly Option<string?> _at = Symbols.Literal(
         "--at", "TIME", "in a directory, the newest restore point up to this time: 2026-12-28T14:31Z, 15:31 (local), 10m (ago) or latest");
 
     public SnapshotSource(Command command)
@@ -93,7 +93,7 @@ internal sealed class SnapshotSource
             // Standard input may be a file whose offset is not 0.
             if (NeedsRecords && (name == "-" || !input.CanSeek)) input = new RewindablePipe(input, SnapshotPath.TemporaryDirectory(context));
             double? length = input.CanSeek ? input.Length + increments.Sum(file => file.Bytes) : null;
-            using var progress = Progress.Logged(
+            using var progress = ProgressBar.Logged(
                 context, "verifying", () => (Interlocked.Read(ref position), Interlocked.Read(ref position) / length));
 
             // A read of a pipe does not notice an interruption, so that thread is left behind.

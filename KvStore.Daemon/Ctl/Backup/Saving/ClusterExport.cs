@@ -18,7 +18,7 @@ internal sealed class ClusterExport(KvClient client, int partitions, PartTaker t
     private long _bytes;
     private int _copied;
 
-    /// <summary>The progress, for <see cref="Output.Progress"/>.</summary>
+    /// <summary>The progress, for <see cref="Output.ProgressBar"/>.</summary>
     public (long Bytes, double Share) Done => (Interlocked.Read(ref _bytes), (double)Volatile.Read(ref _copied) / partitions);
 
     /// <summary>Reads each partition at a moment of its own. If its node fails, only that partition begins again.</summary>

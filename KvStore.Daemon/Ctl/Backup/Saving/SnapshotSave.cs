@@ -64,7 +64,7 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, BackupCloc
 
         // On a full disk, the save is short or fails. A progress bar would promise what cannot come.
         using var progress =
-            file is { IsSpaceLow: true } ? null : Progress.Logged(context, "saving", () => export.Done);
+            file is { IsSpaceLow: true } ? null : ProgressBar.Logged(context, "saving", () => export.Done);
 
         // A pipe cannot take back the parts of a lost cut. The numbers of the attempts tell them apart.
         var end = await ExportAsync(export, previous?.End, discard: () => writer = file is null ? writer : Begin());

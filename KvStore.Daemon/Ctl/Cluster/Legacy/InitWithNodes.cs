@@ -23,10 +23,10 @@ internal sealed class InitWithNodes
 
     private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(15);
 
-    private readonly Option<string?> _nodes = Parameters.Text("--nodes", "A,B,C", "host:port of each member of an open cluster");
+    private readonly Option<string?> _nodes = Symbols.Text("--nodes", "A,B,C", "host:port of each member of an open cluster");
     private readonly Option<UInt128?> _clusterId =
-        Parameters.Word<UInt128?>("--cluster-id", "ID", "the cluster's id", "32 hexadecimal digits, not all 0", TryParseId, otherwise: null);
-    private readonly Option<bool> _abort = Parameters.Flag("--abort", "give up a bootstrap that has not finished");
+        Symbols.Word<UInt128?>("--cluster-id", "ID", "the cluster's id", "32 hexadecimal digits, not all 0", TryParseId, otherwise: null);
+    private readonly Option<bool> _abort = Symbols.Flag("--abort", "give up a bootstrap that has not finished");
 
     /// <param name="command">Gets the options.</param>
     /// <param name="excluded">Its options that do not go with --nodes.</param>

@@ -25,14 +25,14 @@ internal sealed class ProgressLine(CtlContext context) : IDisposable
             return;
         }
 
-        context.Streams.Error.Write($"{Progress.ClearLine}{(text.Length > HumanText.Columns ? text[..HumanText.Columns] : text)}");
+        context.Streams.Error.Write($"{ProgressBar.ClearLine}{(text.Length > HumanText.Columns ? text[..HumanText.Columns] : text)}");
         _isShown = true;
     }
 
     /// <summary>Clears the line. May be called twice.</summary>
     public void Dispose()
     {
-        if (_isShown) context.Streams.Error.Write(Progress.ClearLine);
+        if (_isShown) context.Streams.Error.Write(ProgressBar.ClearLine);
         _isShown = false;
     }
 
@@ -55,6 +55,6 @@ internal sealed class ProgressLine(CtlContext context) : IDisposable
         pace.Note(elapsed, (long)(since * bytes), doneAtStart < 1 ? since / (1 - doneAtStart) : 1);
         return progress.WaitsFor.Count > 0
             ? $"{title} {HumanText.Percent(done)}, waiting: {progress.WaitsFor[0]}"
-            : Progress.Line(title, (long)(done * bytes), done, pace);
+            : ProgressBar.Line(title, (long)(done * bytes), done, pace);
     }
 }

@@ -62,7 +62,7 @@ internal static class FileDoubts
         if (trims && content.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
             return "is UTF-16, and is not trimmed: save it as UTF-8";
         if (!name.EndsWith(".json", StringComparison.OrdinalIgnoreCase)) return null;
-        return JsonSyntax.BrokenLineOf(content) is { } line ? $"is not JSON: correct the error in line {line}" : null;
+        return JsonCheck.BrokenLineOf(content) is { } line ? $"is not JSON: correct the error in line {line}" : null;
     }
 
     /// <summary>As <see cref="Of"/>, for a variable of an environment file.</summary>

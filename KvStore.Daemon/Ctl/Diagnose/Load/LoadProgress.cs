@@ -25,7 +25,7 @@ internal sealed class LoadProgress : IDisposable
     {
         if (_ticks is null) return;
         _ticks.Dispose();
-        _error.Write(Progress.ClearLine);
+        _error.Write(ProgressBar.ClearLine);
     }
 
     private void Show()
@@ -33,6 +33,6 @@ internal sealed class LoadProgress : IDisposable
         var (done, now) = (_run.Done, Stopwatch.GetTimestamp());
         var rate = Math.Max(0, done - _lastDone) / Stopwatch.GetElapsedTime(_lastTime, now).TotalSeconds;
         (_lastDone, _lastTime) = (done, now);
-        _error.Write($"{Progress.ClearLine}{HumanText.Count(done)} operations, {HumanText.Count((long)rate)} per second");
+        _error.Write($"{ProgressBar.ClearLine}{HumanText.Count(done)} operations, {HumanText.Count((long)rate)} per second");
     }
 }

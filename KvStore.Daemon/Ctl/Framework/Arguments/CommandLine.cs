@@ -11,7 +11,7 @@ internal static class CommandLine
     /// <summary>A message as it may be printed, with every word of the command line that it repeats <see cref="EscapedText.Shortened"/>.</summary>
     public static string Printable(string message, ParseResult parse)
     {
-        foreach (var word in parse.Tokens.Select(Parameters.TextOf).Where(word => word.Length > 0).OrderByDescending(word => word.Length))
+        foreach (var word in parse.Tokens.Select(Symbols.TextOf).Where(word => word.Length > 0).OrderByDescending(word => word.Length))
             message = message.Replace(word, EscapedText.Shortened(word), StringComparison.Ordinal);
         return RawArguments.Printable(message);
     }

@@ -18,27 +18,27 @@ internal sealed class GlobalOptions
 
     private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Option<string?> _endpoints = Parameters.Text(
+    private readonly Option<string?> _endpoints = Symbols.Text(
         "--endpoints", "H:P[,H:P...]",
         $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
         + "and also accepts a kvd:// connection string. Commands that only the local node runs take only a socket from it");
 
-    private readonly Option<string?> _tokenFile = Parameters.Text(
+    private readonly Option<string?> _tokenFile = Symbols.Text(
         "--token-file", "FILE",
         $"a file with a connection string (env {ConnectionSource.TokenFileVariable}; in a systemd unit, the credential named kvd)");
 
-    private readonly Option<bool> _json = Parameters.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
+    private readonly Option<bool> _json = Symbols.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
 
-    private readonly Option<TimeSpan?> _timeout = Parameters.Duration("--timeout", "deadline of each request, also enforced by the servers (default 5s)");
+    private readonly Option<TimeSpan?> _timeout = Symbols.Duration("--timeout", "deadline of each request, also enforced by the servers (default 5s)");
 
-    private readonly Option<string?> _consistency = Parameters.Text(
+    private readonly Option<string?> _consistency = Symbols.Text(
         "--consistency", "fast|strong",
         $"defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; unset: --strong and --local (env {ConsistencyVariable})");
 
-    private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
+    private readonly Option<bool> _noColor = Symbols.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 
     /// <summary>Only some commands support this option, but it may precede their name.</summary>
-    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show the latency breakdown of a put, get, delete or add");
+    public Option<bool> Trace { get; } = Symbols.Flag("--trace", "show the latency breakdown of a put, get, delete or add");
 
     public void AddTo(Command root)
     {

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 /// <param name="Text">What was typed.</param>
 internal sealed record PastRevision(long Number, bool IsLogIndex, string Text)
 {
-    public static Option<PastRevision?> Option(string name, string description) => Parameters.Word<PastRevision?>(
+    public static Option<PastRevision?> Option(string name, string description) => Symbols.Word<PastRevision?>(
         name, "REVISION", $"{description}. Only for keys under {{etcd}}. A plain number is an etcd revision",
         "an etcd revision from 1, or the revision of a write that is not detached (term.index@ms.counter.nID)", IsRevision, otherwise: null);
 

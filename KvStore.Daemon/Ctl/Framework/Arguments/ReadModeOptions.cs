@@ -6,12 +6,12 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 /// <summary>--quorum, --local and --nearest, which all reading commands share.</summary>
 internal sealed class ReadModeOptions
 {
-    public Option<bool> Quorum { get; } = Parameters.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
+    public Option<bool> Quorum { get; } = Symbols.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
 
     public Option<bool> Local { get; } =
-        Parameters.Flag("--local", "read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)");
+        Symbols.Flag("--local", "read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)");
 
-    public Option<bool> Nearest { get; } = Parameters.Flag("--nearest", "read from any replica: cheapest, but may be stale");
+    public Option<bool> Nearest { get; } = Symbols.Flag("--nearest", "read from any replica: cheapest, but may be stale");
 
     public Option[] All => [Quorum, Local, Nearest];
 

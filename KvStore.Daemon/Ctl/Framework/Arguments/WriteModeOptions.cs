@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 /// <summary>The options that the writing commands share: mode, conditions, idempotency ID, --print-old and --quiet.</summary>
 internal sealed class WriteModeOptions
 {
-    private readonly Option<WriteCondition?> _ifVersion = Parameters.Word<WriteCondition?>(
+    private readonly Option<WriteCondition?> _ifVersion = Symbols.Word<WriteCondition?>(
         "--if-version", "REVISION",
         "compare-and-swap: write only if the key has this revision, or this term.index part of one, as 'get --json' prints them; implies --strong",
         Conditions.Expected,
@@ -19,23 +19,23 @@ internal sealed class WriteModeOptions
         },
         otherwise: null);
 
-    private readonly Option<IdempotencyId> _requestId = Parameters.Word<IdempotencyId>(
+    private readonly Option<IdempotencyId> _requestId = Symbols.Word<IdempotencyId>(
         "--request-id", "ID",
         "idempotency key: a retry returns the first write's outcome instead of writing again. A UUID does so for one hour; "
         + "TIME:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong",
         RequestIds.Expected, TryParseId, otherwise: default);
 
     public Option<bool> Strong { get; } =
-        Parameters.Flag("--strong", "acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)");
+        Symbols.Flag("--strong", "acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)");
 
-    public Option<bool> Fast { get; } = Parameters.Flag("--fast", "acknowledge when the primary has the write on disk; it is replicated asynchronously");
+    public Option<bool> Fast { get; } = Symbols.Flag("--fast", "acknowledge when the primary has the write on disk; it is replicated asynchronously");
 
-    public Option<bool> IfPresent { get; } = Parameters.Flag("--if-present", "write only if the key exists; implies --strong");
+    public Option<bool> IfPresent { get; } = Symbols.Flag("--if-present", "write only if the key exists; implies --strong");
 
     public Option<bool> IfHeld { get; } =
-        Parameters.Flag("--if-held", "write only while the surrounding 'kvctl lock' is held; keys need the lock's {hash tag}; implies --strong");
+        Symbols.Flag("--if-held", "write only while the surrounding 'kvctl lock' is held; keys need the lock's {hash tag}; implies --strong");
 
-    public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
+    public Option<bool> PrintOld { get; } = Symbols.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
     /// <summary>It has no effect. Scripts for release 0.5 give it.</summary>
     public Option<bool> Yes { get; } = new("--yes") { Hidden = true };

@@ -20,7 +20,7 @@ internal sealed class AgeIdentity
     private AgeIdentity(PipedProgram age, string path) => (_age, _path, _file) = (age, path, new(path, age));
 
     public static Option<string?> Option() =>
-        Parameters.Text(OptionName, "FILE", "decrypt the values that are encrypted with age, with this identity file");
+        Symbols.Text(OptionName, "FILE", "decrypt the values that are encrypted with age, with this identity file");
 
     /// <summary>Checks the program and the file, so that a mistake shows at once, not at the first secret.</summary>
     /// <returns>Null without a path.</returns>

@@ -19,7 +19,7 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
 
     private static ReadOnlySpan<byte> AgeSuffix => ".age"u8;
 
-    public static Option<bool> MapOption() => Parameters.Flag(
+    public static Option<bool> MapOption() => Symbols.Flag(
         "--map-names", "write variable names in upper case, with _ for punctuation: db-host becomes DB_HOST");
 
     /// <summary>Consul stores a folder as an empty record.</summary>

@@ -36,7 +36,7 @@ internal static class HelpText
             foreach (var row in section.Rows.Where(IsListed)) Append(text, row, MaxTermColumns);
         }
 
-        return $"{text}\n'{tool.Name} help' lists all commands. '{tool.Name} help COMMAND' explains one.\n";
+        return $"{text}\n'{tool.Name} help' lists all commands and options. '{tool.Name} help COMMAND' explains one.\n";
 
         bool IsListed(HelpRow row) => commands.Any(name => $"{row.Term} ".StartsWith($"{name} ", StringComparison.Ordinal));
     }

@@ -18,7 +18,7 @@ internal sealed class HealthCheck(string script, CtlContext context)
 
     /// <param name="effect">What a success allows.</param>
     public static Option<string?> Option(string effect) =>
-        Parameters.Text("--check", "COMMAND", $"{effect} when this shell command succeeds within 5s");
+        Symbols.Text("--check", "COMMAND", $"{effect} when this shell command succeeds within 5s");
 
     /// <returns>Null without the option.</returns>
     /// <exception cref="UsageException">The command is missing.</exception>

@@ -18,20 +18,20 @@ internal sealed class ExecCommand : CtlCommand
 {
     private static readonly TimeSpan s_usualTrial = TimeSpan.FromSeconds(10);
 
-    private readonly Option<string[]> _prefixes = Parameters.Repeated(
+    private readonly Option<string[]> _prefixes = Symbols.Repeated(
         "--env", "PREFIX", "required: each key with this prefix becomes a variable, and a later prefix wins",
         takesDashes: true);
     private readonly Option<bool> _mapNames = VariableNames.MapOption();
-    private readonly Option<string[]> _allowed = Parameters.Repeated("--allow", "NAME", "accept this reserved name, such as PATH or LD_LIBRARY_PATH");
+    private readonly Option<string[]> _allowed = Symbols.Repeated("--allow", "NAME", "accept this reserved name, such as PATH or LD_LIBRARY_PATH");
     private readonly Option<string?> _identity = AgeIdentity.Option();
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait("give up if the cluster is unavailable for this long");
-    private readonly Option<bool> _restart = Parameters.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
+    private readonly Option<bool> _restart = Symbols.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
-    private readonly Option<TimeSpan?> _stopTimeout = Parameters.Duration(
+    private readonly Option<TimeSpan?> _stopTimeout = Symbols.Duration(
         "--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
-    private readonly Option<string?> _fallback = Parameters.Text(
+    private readonly Option<string?> _fallback = Symbols.Text(
         "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
-    private readonly Option<TimeSpan?> _trial = Parameters.Duration(
+    private readonly Option<TimeSpan?> _trial = Symbols.Duration(
         "--trial", "how long CMD must run before its values count as good (default 10s)");
     private readonly Option<string?> _check = HealthCheck.Option("after --trial, count the values as good only");
     private readonly Option<string?> _rolling = RollingOption.Create("restart CMD");

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 internal static class RollingOption
 {
     /// <param name="action">What a change causes.</param>
-    public static Option<string?> Create(string action) => Parameters.Text(
+    public static Option<string?> Create(string action) => Symbols.Text(
         "--rolling", "KEY", $"{action} on one host at a time; the instances take turns through this key");
 
     /// <returns>Null without the option.</returns>

@@ -67,7 +67,7 @@ internal sealed class RecordFollower : IAsyncDisposable
     public ChannelReader<bool> OtherUpdates => _otherUpdates.Reader;
 
     /// <param name="action">What follows a change.</param>
-    public static Option<TimeSpan?> SettleOption(string action) => Parameters.Word<TimeSpan?>(
+    public static Option<TimeSpan?> SettleOption(string action) => Symbols.Word<TimeSpan?>(
         "--settle", "DURATION", $"{action} when nothing has changed for this long, or {SettlesAtMost} times as long after a change "
         + $"(default: {DurationText.Format(UsualSettleMs)})", "0, or a duration up to 1h such as 200ms or 5s",
         (string word, out TimeSpan? value) =>

@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
@@ -14,12 +15,10 @@ internal sealed class RunChoice
 {
     private const int FailuresToReject = 3;
 
-    private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
-
     /// <summary>A run that holds back a change for this long is stalled.</summary>
     private static readonly TimeSpan s_stallTime = TimeSpan.FromMinutes(1);
 
+    private Backoff _backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
     private Copy? _latest;
 
     /// <summary>The records of the present run, or of the last one.</summary>
@@ -110,9 +109,8 @@ internal sealed class RunChoice
     public void OnExit(ChildExit exit, TimeSpan now)
     {
         _failures = exit.IsSuccess ? (0, "") : (_failures.Count + 1, exit.Brief);
-        Pause = exit.IsSuccess
-            ? TimeSpan.Zero
-            : TimeSpan.FromTicks(Math.Clamp(2 * Pause.Ticks, s_shortestPause.Ticks, s_longestPause.Ticks));
+        if (exit.IsSuccess) _backoff.Reset();
+        Pause = exit.IsSuccess ? TimeSpan.Zero : _backoff.Next();
         _phase = exit.IsSuccess ? Phase.Succeeded : _differs ? Phase.Due : Phase.Pausing;
         Due = _phase == Phase.Pausing ? now + Pause : null;
     }

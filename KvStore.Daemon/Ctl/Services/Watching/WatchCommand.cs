@@ -17,16 +17,16 @@ internal sealed class WatchCommand : CtlCommand
 {
     private static readonly WatchOptions s_usual = new();
 
-    private readonly Argument<string> _prefix = Parameters.Operand("PREFIX", "watch the keys with this prefix; '' means all keys");
-    private readonly Option<bool> _key = Parameters.Flag("--key", "watch only the key that equals PREFIX");
-    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
+    private readonly Argument<string> _prefix = Symbols.Operand("PREFIX", "watch the keys with this prefix; '' means all keys");
+    private readonly Option<bool> _key = Symbols.Flag("--key", "watch only the key that equals PREFIX");
+    private readonly Option<bool> _keysOnly = Symbols.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
     private readonly Option<string?> _rolling = RollingOption.Create("after a change, run CMD");
     private readonly Option<PastRevision?> _from =
         PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
 
-    private readonly Option<long> _maxMemory = Parameters.Word(
+    private readonly Option<long> _maxMemory = Symbols.Word(
         "--max-memory", "SIZE", $"fail if the watched records need more memory than this (default: {SizeText.Format(s_usual.MaxBytes)})",
         "a size such as 512MiB or 2GiB", (string word, out long value) => SizeText.TryParse(word, out value) && value > 0, s_usual.MaxBytes);
 

@@ -1,5 +1,6 @@
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
@@ -25,7 +26,7 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
     {
         var time = context.Streams.Time;
         var left = limit;
-        var pause = s_shortestPause;
+        var backoff = new Backoff(s_shortestPause, s_longestPause);
         for (ushort attempt = 1; ; attempt++)
         {
             var start = time.GetTimestamp();
@@ -41,10 +42,9 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
                 if (limit - left >= s_silence) Tell(failure, left);
             }
 
-            pause = Shorter(pause, left);
+            var pause = Shorter(backoff.Next(), left);
             await Task.Delay(pause, time, cancellation);
             left -= pause;
-            pause = Shorter(2 * pause, s_longestPause);
         }
     }
 

@@ -7,13 +7,13 @@ namespace KvStore.Daemon.Ctl.Shared.Plans;
 /// <summary>The options of the commands that show a plan.</summary>
 internal sealed class PlanOptions
 {
-    public Option<bool> Plan { get; } = Parameters.Flag("--plan", "only list the keys that would be written and deleted");
+    public Option<bool> Plan { get; } = Symbols.Flag("--plan", "only list the keys that would be written and deleted");
 
-    public Option<bool> Diff { get; } = Parameters.Flag("--diff", "show the changed lines of the values even without a terminal");
+    public Option<bool> Diff { get; } = Symbols.Flag("--diff", "show the changed lines of the values even without a terminal");
 
     public Option<bool> ShowSecrets { get; } = SecretKeys.Option();
 
-    public Option<bool> Yes { get; } = Parameters.Flag("--yes", "do not ask on a terminal");
+    public Option<bool> Yes { get; } = Symbols.Flag("--yes", "do not ask on a terminal");
 
     /// <summary>For a command that lists its changes only in a dry run.</summary>
     public void RequirePlanForDiff(ParseResult parse)

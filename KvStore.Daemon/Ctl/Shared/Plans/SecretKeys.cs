@@ -16,7 +16,7 @@ internal static partial class SecretKeys
     private static readonly string[] s_lastWords = ["key", "token", "pass", "pwd", "pem", "dsn"];
 
     public static Option<bool> Option() =>
-        Parameters.Flag("--show-secrets", "on a terminal, also show the values whose keys look like secrets");
+        Symbols.Flag("--show-secrets", "on a terminal, also show the values whose keys look like secrets");
 
     /// <summary>
     /// Whether secrets are masked: only in text for a terminal, and unless the user asks to see them.

@@ -9,14 +9,14 @@ namespace KvStore.Daemon.Ctl.Shared.Rollouts;
 internal sealed class RolloutOptions
 {
     private readonly Option<long?> _min =
-        Parameters.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
+        Symbols.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
     private readonly Option<string[]> _names =
-        Parameters.Repeated("--service", "NAME", "judge and count only this unit, or this program outside a unit");
+        Symbols.Repeated("--service", "NAME", "judge and count only this unit, or this program outside a unit");
     private readonly Option<bool> _ignoreLost =
-        Parameters.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
+        Symbols.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
 
     public Option<TimeSpan?> Wait { get; } =
-        Parameters.Duration("--wait", "wait up to this long until each service has confirmed the current values");
+        Symbols.Duration("--wait", "wait up to this long until each service has confirmed the current values");
 
     public Option[] Goal => [_min, _names, _ignoreLost];
 

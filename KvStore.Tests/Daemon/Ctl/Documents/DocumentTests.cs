@@ -265,7 +265,7 @@ public sealed class DocumentTests
             MonitoringState.Of(new RequestError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
         ["explain"] = () => ExplainDocument.Text(Samples.Key, Samples.Explain),
         ["bench"] = () => BenchDocument.Text(Samples.Bench),
-        ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Throughput()) + "\n",
+        ["progress"] = () => ProgressBar.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + ProgressBar.Line("exporting", 0, null, new Throughput()) + "\n",
         ["snapshot"] = () => new SnapshotDocument("/b/all.snapshot", 12_345_678, Head, End) { IsVerified = true }.Text(),
         ["restore"] = () => Restored.Text() + (Restored with { Kept = 0, Cluster = Restored.Snapshot }).Text(),
         ["import"] = () => new ImportDocument(1_999, 1).Text() + new ImportDocument(1_999, 0, 4, 3, 2).Text(),

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace KvStore.Daemon.Ctl.Data.Input;
 
 /// <summary>Checks a value that is meant as JSON.</summary>
-internal static class JsonSyntax
+internal static class JsonCheck
 {
     /// <summary>Returns the line of the first error, from 1, or null for valid JSON.</summary>
     public static long? BrokenLineOf(ReadOnlyMemory<byte> text)

@@ -1,7 +1,8 @@
-namespace KvStore.Daemon.Peers;
+namespace KvStore.Protocol.Links;
 
 /// <summary>The pauses between repeated attempts. Each is twice the previous one, up to a limit.</summary>
-internal sealed class Backoff(TimeSpan first, TimeSpan longest)
+/// <remarks>It is a mutable struct, so that a first attempt allocates nothing. Keep it in one variable.</remarks>
+internal struct Backoff(TimeSpan first, TimeSpan longest)
 {
     private TimeSpan? _next;
 

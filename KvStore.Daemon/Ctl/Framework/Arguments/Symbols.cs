@@ -7,8 +7,11 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 /// <summary>Reads one word of the command line; false if it is not of the form.</summary>
 internal delegate bool WordParser<T>(string word, out T value);
 
-/// <summary>Makes options and arguments whose words are checked while parsing, without the library's reflection-based conversion.</summary>
-internal static class Parameters
+/// <summary>
+/// Makes options and arguments whose words are checked while parsing, without the library's reflection-based
+/// conversion.
+/// </summary>
+internal static class Symbols
 {
     /// <summary>A hundred years.</summary>
     private const int LongestDays = 36_500;
@@ -16,7 +19,8 @@ internal static class Parameters
     public static Option<bool> Flag(string name, string description) => new(name) { Description = description };
 
     /// <summary>An option with one word; its value is <paramref name="otherwise"/> when it is not given.</summary>
-    public static Option<T> Word<T>(string name, string helpName, string description, string expected, WordParser<T> parse, T otherwise) =>
+    public static Option<T> Word<T>(
+        string name, string helpName, string description, string expected, WordParser<T> parse, T otherwise) =>
         new(name)
         {
             Description = description,
@@ -43,7 +47,10 @@ internal static class Parameters
         DefaultValueFactory = _ => null,
     };
 
-    /// <summary>An option that is repeated for each of its words. If it took several at once, it would also take a mistyped option behind them.</summary>
+    /// <summary>
+    /// An option that is repeated for each of its words. If it took several at once, it would also take a mistyped
+    /// option behind them.
+    /// </summary>
     public static Option<string[]> Repeated(
         string name, string helpName, string description, bool takesDashes = false) => new(name)
         {
@@ -68,13 +75,15 @@ internal static class Parameters
         Word<long?>(name, helpName, description, $"a whole number from {least} to {most}",
             (string word, out long? value) =>
             {
-                value = long.TryParse(word, System.Globalization.NumberStyles.None, null, out var number) ? number : null;
+                value = long.TryParse(word, System.Globalization.NumberStyles.None, null, out var number)
+                    ? number : null;
                 return value >= least && value <= most;
             },
             otherwise: null);
 
     public static Option<TimeSpan?> Duration(string name, string description) =>
-        Word<TimeSpan?>(name, "DURATION", description, $"a duration from 1ms to {LongestDays}d such as 250ms, 5s, 2m, 1h or 7d",
+        Word<TimeSpan?>(name, "DURATION", description,
+            $"a duration from 1ms to {LongestDays}d such as 250ms, 5s, 2m, 1h or 7d",
             (string word, out TimeSpan? value) =>
             {
                 var ok = DurationText.TryParse(word, out var ms) && ms is > 0 and <= LongestDays * 86_400_000L;
@@ -105,7 +114,8 @@ internal static class Parameters
     }
 
     /// <summary>A positional argument of a certain form.</summary>
-    public static Argument<T> Operand<T>(string name, string description, string expected, WordParser<T> parse) => new(name)
+    public static Argument<T> Operand<T>(
+        string name, string description, string expected, WordParser<T> parse) => new(name)
     {
         Description = description,
         HelpName = name,
@@ -117,10 +127,12 @@ internal static class Parameters
         },
     };
 
-    public static Argument<string?> OptionalOperand(string name, string description) => Checked(Optional(name, description));
+    public static Argument<string?> OptionalOperand(string name, string description) =>
+        Checked(Optional(name, description));
 
     /// <summary>An optional positional argument in which a minus sign before a digit begins no option.</summary>
-    public static Argument<string?> OptionalNumber(string name, string description) => Checked(Optional(name, description), mayBeNegative: true);
+    public static Argument<string?> OptionalNumber(string name, string description) =>
+        Checked(Optional(name, description), mayBeNegative: true);
 
     /// <summary>One or more positional arguments.</summary>
     public static Argument<string[]> Operands(string name, string description) =>
@@ -159,7 +171,8 @@ internal static class Parameters
         {
             foreach (var token in result.Tokens)
             {
-                if (!RawArguments.LooksLikeOption(token.Value) || (mayBeNegative && char.IsAsciiDigit(token.Value[1]))) continue;
+                if (!RawArguments.LooksLikeOption(token.Value) || (mayBeNegative && char.IsAsciiDigit(token.Value[1])))
+                    continue;
                 result.AddError($"unknown option '{token.Value}'");
             }
         });
