@@ -9,16 +9,23 @@ internal static class CommandsPage
     {
         var page = new Markdown();
         foreach (var section in HelpPage.Of(tool).Sections.Where(s => s.Title == HelpPage.CommonOptions || tool.More.Contains(s)))
-            Table(page.Paragraph($"## {section.Title}"), section.Title == HelpPage.CommonOptions ? "Option" : "Status", section);
+        {
+            var title = section.Title == HelpPage.CommonOptions ? "Option" : "Status";
+            Table(page.Paragraph($"## {section.Title}"), title, section.Rows);
+        }
 
+        var firstUses = new Dictionary<HelpRow, string>();
         foreach (var group in HelpPage.CommandsOf(tool))
         {
             page.Paragraph($"## {group.Key}");
             foreach (var help in group.Select(HelpPage.Of))
             {
-                page.Paragraph($"### {help.Path[(tool.Name.Length + 1)..]}").Paragraph($"{Markdown.Code(help.Usage)}: {Markdown.Plain(help.Description)}.");
+                var name = help.Path[(tool.Name.Length + 1)..];
+                page.Paragraph($"### {name}");
+                page.Paragraph($"{Markdown.Code(help.Usage)}: {Markdown.Plain(help.Description)}.");
                 if (help.Details.Length > 0) page.Paragraph(Markdown.Plain(help.Details));
-                foreach (var section in help.Sections.Where(s => s.Title != HelpPage.CommonOptions)) Table(page, section.Title, section);
+                var sections = help.Sections.Where(section => section.Title != HelpPage.CommonOptions);
+                Describe(page, name, [.. sections.SelectMany(section => section.Rows)], firstUses);
                 page.Shell(help.Example);
             }
         }
@@ -26,6 +33,14 @@ internal static class CommandsPage
         return page.ToString();
     }
 
-    private static void Table(Markdown page, string title, HelpSection section) =>
-        page.Table([title, "Meaning"], section.Rows.Select(row => new[] { Markdown.Code(row.Term), Markdown.Plain(row.Meaning) }));
+    /// <summary>An option that an earlier command has with the same meaning is only named.</summary>
+    private static void Describe(Markdown page, string command, HelpRow[] rows, Dictionary<HelpRow, string> firstUses)
+    {
+        var own = rows.Where(row => !row.Term.StartsWith('-') || firstUses.TryAdd(row, command)).ToList();
+        if (own.Count > 0) Table(page, "Argument", own);
+        page.SameAs(rows.Except(own).Select(row => (Markdown.Code(row.Term), firstUses[row])));
+    }
+
+    private static void Table(Markdown page, string title, IEnumerable<HelpRow> rows) => page.Table(
+        [title, "Meaning"], rows.Select(row => new[] { Markdown.Code(row.Term), Markdown.Plain(row.Meaning) }));
 }

@@ -14,14 +14,23 @@ internal static class HttpApiPage
         var page = new Markdown().Paragraph("## Failures")
             .Table(["Status", "Meaning"], ApiErrors.Statuses.Select(status => new[] { $"{status.Status}", Markdown.Sentence(status.Meaning) }))
             .Paragraph("## Routes");
+        var firstUses = new Dictionary<string, string>();
         foreach (var route in RouteTable.All)
         {
-            page.Paragraph($"### {route.Method} {route.Path.Replace("{key}", "KEY", StringComparison.Ordinal)}").Paragraph(Markdown.Plain(route.Summary));
-            page.Table(["Part", "Name", "Meaning"], RowsOf(route));
+            var title = $"{route.Method} {route.Path.Replace("{key}", "KEY", StringComparison.Ordinal)}";
+            page.Paragraph($"### {title}").Paragraph(Markdown.Plain(route.Summary));
+
+            // A parameter or a header that an earlier route has with the same meaning is only named.
+            var rows = RowsOf(route).ToList();
+            var own = rows.Where(row => !IsNamed(row) || firstUses.TryAdd(string.Join('|', row), title)).ToList();
+            page.Table(["Part", "Name", "Meaning"], own);
+            page.SameAs(rows.Except(own).Select(row => (row[1], firstUses[string.Join('|', row)])));
         }
 
         return page.ToString();
     }
+
+    private static bool IsNamed(string[] row) => row[0] is "query" or "header";
 
     private static IEnumerable<string[]> RowsOf(Route route)
     {

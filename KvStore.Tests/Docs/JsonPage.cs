@@ -17,31 +17,51 @@ internal static class JsonPage
 
     public static string Text()
     {
-        var page = new Markdown();
+        var (page, described) = (new Markdown(), new Dictionary<string, string>());
         foreach (var name in Schemas.Names.Order(StringComparer.Ordinal))
         {
             var schema = JsonNode.Parse(Schemas.Find(name)!)!;
-            page.Paragraph($"## {name}").Paragraph(Markdown.Sentence($"{schema["description"]}")).Table(["Field", "Type", "Meaning"], Rows(schema, ""));
+            page.Paragraph($"## {name}").Paragraph(Markdown.Sentence($"{schema["description"]}"));
+            page.Table(["Field", "Type", "Meaning"], Once(Fields(schema), "", name, described));
         }
 
         return page.ToString();
     }
 
-    private static IEnumerable<string[]> Rows(JsonNode shape, string path)
+    /// <summary>Lists the fields of each object once. Where the object occurs again, its row links to them.</summary>
+    /// <param name="described">The link to each object that the page has described, by its fields.</param>
+    private static IEnumerable<string[]> Once(
+        List<PageField> fields, string path, string document, Dictionary<string, string> described)
     {
-        if (shape["anyOf"] is JsonArray choices) return choices.SelectMany(choice => Rows(choice!, path));
-        if (shape["items"] is { } item) return Rows(item, $"{path}[]");
-        if (shape["additionalProperties"] is JsonObject value) return Rows(value, $"{path}.*");
-        if (shape["required"] is not JsonArray required) return [];
-        return shape["properties"]!.AsObject().Where(field => field.Key is not ("schema" or "ok")).SelectMany(field =>
+        foreach (var field in fields)
         {
-            var name = $"{path}.{field.Key}".TrimStart('.');
-            var type = TypeOf(field.Value!) + (required.GetValues<string>().Contains(field.Key) ? "" : "; optional");
-            string[] row = [Markdown.Code(name), type, Markdown.Plain($"{field.Value!["description"]}")];
+            var name = path + field.Name;
+            var link = Markdown.Link(Markdown.Code(name), document);
+            var isNew = field.Inner.Count == 0 || described.TryAdd(field.Shape, link);
+            var type = isNew ? field.Type : $"{field.Type}, as {described[field.Shape]}";
+            yield return [Markdown.Code(name), type, field.Meaning];
+            if (!isNew) continue;
+            foreach (var row in Once(field.Inner, name, document, described)) yield return row;
+        }
+    }
 
-            // A whole document inside this one has a section of its own.
-            return DocumentIn(field.Value) is null ? Rows(field.Value, name).Prepend(row) : [row];
-        });
+    /// <param name="separator">What precedes the name of each field.</param>
+    private static List<PageField> Fields(JsonNode shape, string separator = "")
+    {
+        if (shape["anyOf"] is JsonArray choices) return [.. choices.SelectMany(choice => Fields(choice!, separator))];
+        if (shape["items"] is { } item) return Fields(item, $"{separator.TrimEnd('.')}[].");
+        if (shape["additionalProperties"] is JsonObject value) return Fields(value, $"{separator}*.");
+        if (shape["required"] is not JsonArray required) return [];
+        return
+        [
+            .. from field in shape["properties"]!.AsObject()
+               where field.Key is not ("schema" or "ok")
+               let type = TypeOf(field.Value!) + (required.GetValues<string>().Contains(field.Key) ? "" : "; optional")
+               // A whole document inside this one has a section of its own.
+               let inner = DocumentIn(field.Value!) is null ? Fields(field.Value!, ".") : []
+               let meaning = Markdown.Plain($"{field.Value!["description"]}")
+               select new PageField(separator + field.Key, type, meaning, inner),
+        ];
     }
 
     private static string TypeOf(JsonNode shape)
@@ -62,4 +82,10 @@ internal static class JsonPage
 
     private static string PatternOf(Shape shape) =>
         $"{JsonNode.Parse(Shape.Document("", ok: true, "", [new Field("field", shape, "")]))!["properties"]!["field"]!["pattern"]}";
+
+    private sealed record PageField(string Name, string Type, string Meaning, List<PageField> Inner)
+    {
+        public string Shape => string.Join(
+            '\n', Inner.Select(inner => $"{inner.Name.Split('.')[^1]} {inner.Type} {inner.Meaning} ({inner.Shape})"));
+    }
 }

@@ -15,6 +15,17 @@ internal sealed partial class Markdown
 
     public static string Sentence(string words) => Plain($"{char.ToUpperInvariant(words[0])}{words[1..].TrimEnd('.')}.");
 
+    public static string Link(string text, string heading) =>
+        $"[{text}](#{Regex.Replace(heading.ToLowerInvariant(), @"[^\w\- ]", "").Replace(' ', '-')})";
+
+    /// <summary>Names the terms that other sections of the page describe, with links to their headings.</summary>
+    public Markdown SameAs(IEnumerable<(string Term, string Heading)> terms)
+    {
+        var sentences = terms.GroupBy(term => term.Heading, term => term.Term)
+            .Select(section => $"As for {Link(section.Key, section.Key)}: {string.Join(", ", section)}.").ToList();
+        return sentences.Count == 0 ? this : Paragraph(string.Join(' ', sentences));
+    }
+
     public Markdown Paragraph(string markup)
     {
         _text.Append('\n').Append(markup).Append('\n');

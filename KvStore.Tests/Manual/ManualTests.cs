@@ -75,7 +75,7 @@ public sealed partial class ManualTests
         string[] released =
         [
             "A recover by mistake", "All hosts have new addresses", "Damage on a disk", "Look at a stopped store", "Records expire late",
-            "Replace a node", "Secure an open cluster", "Snapshots", "Two histories",
+            "Diverged logs", "Replace a node", "Secure an open cluster", "Snapshots", "Two histories",
         ];
         var index = Lines(Read("docs/operations.md"));
         var cited = Cited(CitedHeading());

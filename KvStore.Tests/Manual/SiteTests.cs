@@ -54,6 +54,7 @@ internal sealed class SiteTests
     }
 
     [TestCase("index")]
+    [TestCase("docs/how-to/configure-a-service")]
     [TestCase("docs/reference/command-line")]
     public async Task A_page_fits_a_phone(string page)
     {
@@ -67,7 +68,7 @@ internal sealed class SiteTests
     public void A_broken_link_or_lost_text_fails_the_build(string text, string named)
     {
         var sources = Directory.CreateDirectory($"{_folder}/{Guid.NewGuid()}").FullName;
-        string[] parts = ["README.md", "CHANGELOG.md", "LICENSE", "docs", "packaging/manual"];
+        string[] parts = ["README.md", "CHANGELOG.md", "LICENSE", "Directory.Build.props", "docs", "packaging"];
         new ProcessRunner("cp", ["-R", "--parents", .. parts, sources]) { Directory = SourceFiles.Root }.Output();
         File.AppendAllText($"{sources}/docs/getting-started.md", $"\n{text}\n");
         var build = Build(sources, $"{sources}/site");

@@ -8,11 +8,12 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# The chapters are the README, the headings and lists of the index, and the decisions.
+# The index has the parts (##), their sections (###) and the pages. The sidebar folds each section.
 summary() {
   local page
   printf '%s\n' '[About kvd](README.md)' '[Index](docs/README.md)'
-  sed -nE 's|^## (.*)|\n# \1\n|p; s|^(- \[.*\]\()(.*)|\1docs/\2|; s|docs/\.\./||; /^- /p' docs/README.md
+  sed -nE 's|^## (.*)|\n# \1\n|p; s|^### (.*)|- [\1]()|p; t
+    s|^(- \[.*\]\()(.*)|  \1docs/\2|; s|docs/\.\./||; /^  - /p' docs/README.md
   echo '- [Decisions]()'
   for page in docs/decisions/*.md; do echo "  - [$(sed -n '1s/^# //p' "$page")]($page)"; done
 }
@@ -20,7 +21,8 @@ summary() {
 # The pages lie as they do in the sources, so that their links need no change.
 mkdir "$work/src"
 cp -R README.md CHANGELOG.md LICENSE docs "$work/src"
-cp packaging/manual/{book.toml,manual.css} "$work"
+cp packaging/manual/{manual.css,manual.js} "$work"
+sed "s/VERSION/$(packaging/version.sh)/" packaging/manual/book.toml > "$work/book.toml"
 summary > "$work/src/SUMMARY.md"
 
 # mdBook only warns of text that it takes for HTML, and then leaves it out.
