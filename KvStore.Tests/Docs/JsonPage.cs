@@ -7,6 +7,8 @@ namespace KvStore.Tests.Docs;
 /// <summary>Every JSON document of kvctl, as a table of the fields in its schema.</summary>
 internal static class JsonPage
 {
+    private const int MinSharedFields = 3;
+
     private static readonly Dictionary<string, string> s_namedShapes = new()
     {
         [PatternOf(Shape.Wide)] = "wide",
@@ -17,7 +19,7 @@ internal static class JsonPage
 
     public static string Text()
     {
-        var (page, described) = (new Markdown(), new Dictionary<string, string>());
+        var (page, described) = (new Markdown(), new List<Described>());
         foreach (var name in Schemas.Names.Order(StringComparer.Ordinal))
         {
             var schema = JsonNode.Parse(Schemas.Find(name)!)!;
@@ -28,21 +30,29 @@ internal static class JsonPage
         return page.ToString();
     }
 
-    /// <summary>Lists the fields of each object once. Where the object occurs again, its row links to them.</summary>
-    /// <param name="described">The link to each object that the page has described, by its fields.</param>
+    /// <summary>Describes each field once. Where several occur together again, one row links to them.</summary>
+    /// <param name="described">The objects that the page has described, each with the link to it.</param>
     private static IEnumerable<string[]> Once(
-        List<PageField> fields, string path, string document, Dictionary<string, string> described)
+        List<PageField> fields, string path, string document, List<Described> described)
     {
-        foreach (var field in fields)
+        var earlier = described.MaxBy(other => fields.Count(other.Has));
+        var shared = fields.FindAll(field => earlier?.Has(field) == true);
+        if (shared.Count < MinSharedFields) shared.Clear();
+        var link = Markdown.Link(Markdown.Code(path == "" ? document : path), document);
+        described.Add(new Described(link, [.. fields.Except(shared).Select(field => field.Definition)]));
+        foreach (var field in fields.Except(shared))
         {
             var name = path + field.Name;
-            var link = Markdown.Link(Markdown.Code(name), document);
-            var isNew = field.Inner.Count == 0 || described.TryAdd(field.Shape, link);
-            var type = isNew ? field.Type : $"{field.Type}, as {described[field.Shape]}";
+            var same = field.Inner.Count == 0 ? null : described.Find(other => other.Is(field.Inner));
+            var type = same is null ? field.Type : $"{field.Type}, as {same.Link}";
             yield return [Markdown.Code(name), type, field.Meaning];
-            if (!isNew) continue;
+            if (same is not null) continue;
             foreach (var row in Once(field.Inner, name, document, described)) yield return row;
         }
+
+        if (shared.Count == 0) yield break;
+        var names = shared.Select(field => Markdown.Code(path + field.Name));
+        yield return [string.Join(", ", names), "", $"as in {earlier!.Link}"];
     }
 
     /// <param name="separator">What precedes the name of each field.</param>
@@ -85,7 +95,14 @@ internal static class JsonPage
 
     private sealed record PageField(string Name, string Type, string Meaning, List<PageField> Inner)
     {
-        public string Shape => string.Join(
-            '\n', Inner.Select(inner => $"{inner.Name.Split('.')[^1]} {inner.Type} {inner.Meaning} ({inner.Shape})"));
+        public string Definition =>
+            $"{Name.Split('.')[^1]} {Type} {Meaning} ({string.Join('\n', Inner.Select(inner => inner.Definition))})";
+    }
+
+    private sealed record Described(string Link, List<string> Definitions)
+    {
+        public bool Has(PageField field) => Definitions.Contains(field.Definition);
+
+        public bool Is(List<PageField> fields) => Definitions.SequenceEqual(fields.Select(field => field.Definition));
     }
 }
