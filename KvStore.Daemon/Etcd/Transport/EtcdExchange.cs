@@ -26,6 +26,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>The memory of the call. What is left of it is released when the call ends.</summary>
     public MemoryReservation Reservation { get; } = new(http.Feature<EtcdConnection>().Memory);
 
+    public RequestWindow Window { get; } = new(http);
+
     /// <summary>The session token. etcd reads only the first, and Python's etcd3 sends it twice.</summary>
     public string? Token =>
         http.FirstOf("token") ?? http.FirstOf("Authorization") ?? http.FirstOf("Grpc-Metadata-token");
@@ -141,7 +143,11 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         if ((await flush).IsCompleted) throw new OperationCanceledException();
     }
 
-    public void Dispose() => Reservation.ReleaseAll();
+    public void Dispose()
+    {
+        Reservation.ReleaseAll();
+        Window.Dispose();
+    }
 
     protected async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
     {
@@ -169,6 +175,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             foreach (var segment in received)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
+                Window.OnMessage(message.Length + length + framing.MissingBytes);
                 if (!Reservation.TryAdd(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
                 if (message.Length == 0 && length > 0 && !IsLong)
                     Connection.Calls.OnRequest(length + framing.MissingBytes, Connection.NowNs);

@@ -52,13 +52,17 @@ internal sealed class GrpcExchange : EtcdExchange
     {
         try
         {
-            if (Http.Body.TryRead(out var read)) Http.Body.AdvanceTo(read.Buffer.End);
+            var hasRead = Http.Body.TryRead(out var read);
+            var skipped = read.Buffer.Length;
+            if (hasRead) Http.Body.AdvanceTo(read.Buffer.End);
             if (read.IsCompleted) return;
             using var end = CancellationTokenSource.CreateLinkedTokenSource(Connection.Closing);
             end.CancelAfter(Limits.StalledConnectionMs);
             while (!read.IsCompleted)
             {
+                Window.OnSkipped(skipped);
                 read = await Http.Body.ReadAsync(end.Token);
+                skipped += read.Buffer.Length;
                 Http.Body.AdvanceTo(read.Buffer.End);
             }
         }

@@ -32,6 +32,47 @@ internal sealed class CallLimitTests
         client.Limit.ShouldBeGreaterThan(350);
     }
 
+    [TestCase(30)]
+    [TestCase(300)]
+    public void A_distant_client_gets_a_high_limit_although_few_of_its_calls_are_in_the_node(int roundTripMs)
+    {
+        var (client, served) = (new Client(new()), 0);
+        for (var (trip, limit) = (0, client.Limit); trip < 7; trip++, limit = client.Limit)
+        {
+            client.NowNs += roundTripMs * Second / 1000;
+            _ = client.Limit;
+            for (var call = 0; call < limit; call++, served++)
+            {
+                client.Calls.Count(isLong: false, 1);
+                client.Calls.Count(isLong: false, -1);
+            }
+        }
+
+        served.ShouldBeGreaterThan(5_000);
+    }
+
+    [TestCase(200)]
+    [TestCase(1_000_000)]
+    public void Grpc_core_can_open_a_thousand_watches_after_any_burst(int bytes)
+    {
+        var client = new Client(new()) { IsGrpcCore = true, Bytes = bytes };
+        client.Limit.ShouldBe(1_024);
+        for (var round = 0; round < 20; round++) client.Round();
+        client.EndAll();
+        client.Limit.ShouldBeGreaterThanOrEqualTo(1_024);
+    }
+
+    [Test]
+    public void The_limit_of_grpc_core_rises_ahead_of_its_watches_for_a_moment()
+    {
+        var client = new Client(new()) { IsGrpcCore = true };
+        _ = client.Limit;
+        for (var watch = 0; watch < 500; watch++) client.Calls.Count(isLong: true, 1);
+        client.Limit.ShouldBeGreaterThan(5_000);
+        client.NowNs += 3 * Second;
+        client.Limit.ShouldBeInRange(1_524, 1_550);
+    }
+
     [Test]
     public void Busy_connections_share_the_budget_until_they_are_idle()
     {
@@ -65,7 +106,7 @@ internal sealed class CallLimitTests
         client.EndAll();
         client.FreeBytes = 8 << 20;
         client.Limit.ShouldBeInRange(200, 256);
-        client.NowNs += 2 * Second;
+        client.NowNs += 3 * Second;
         client.Limit.ShouldBe(48);
     }
 
@@ -132,7 +173,10 @@ internal sealed class CallLimitTests
 
         public long NowNs { get; set; } = Second;
 
-        public int Limit => _announced = Calls.MaxStreams(_announced, FreeBytes, targetNs: 4 * Second / 10, NowNs);
+        public bool IsGrpcCore { get; init; }
+
+        public int Limit =>
+            _announced = Calls.MaxStreams(_announced, FreeBytes, targetNs: 4 * Second / 10, NowNs, IsGrpcCore);
 
         public void Round()
         {

@@ -42,6 +42,57 @@ internal sealed class EtcdRefusalTests
     }
 
     [Test]
+    public async Task Large_requests_wait_in_the_client_although_its_limit_of_streams_is_high()
+    {
+        const int Streams = 150, Bytes = 1_000_000;
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var client = new Client(listener.Port);
+        byte[] head = [0, 0, .. BitConverter.GetBytes(Bytes).Take(3).Reverse()];
+        for (var stream = 1; stream < 2 * Streams; stream += 2)
+        {
+            client.Raw.Send(Headers, EndHeaders, stream, HeadersOf("KV/Put", shop.Token!));
+            client.Raw.Send(Data, 0, stream, head);
+        }
+
+        const int Fitting = (32 << 20) / Bytes;
+        while (client.Opened.Count < Fitting) client.Read();
+        client.Ping();
+        client.Opened.Count.ShouldBe(Fitting);
+
+        client.Raw.Send(Reset, 0, client.Opened[0], [0, 0, 0, 8]);
+        while (client.Opened.Count == Fitting) client.Read();
+        client.Ping();
+        client.Opened.Distinct().Count().ShouldBe(Fitting + 1);
+    }
+
+    [TestCase(61_000)]
+    [TestCase(65_530)]
+    [TestCase(131_072)]
+    [TestCase(1_400_000)]
+    public async Task A_request_above_the_first_window_is_served_or_refused_at_once(int bytes)
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        var request = EtcdClient.Put("k", new string('v', bytes));
+        var put = shop.SendAsync(request);
+        listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
+        await put;
+
+        shop.Token = "invalid";
+        var refusal = EtcdClient.RefusalOf(shop.SendAsync(request));
+        (await refusal.WaitAsync(TimeSpan.FromMilliseconds(Limits.StalledConnectionMs / 2))).ShouldContain("token");
+    }
+
+    [Test]
+    public void The_first_settings_leave_room_for_the_watches_of_grpc_core()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var client = new Client(listener.Port, 0xfe, 0x03, 0, 0, 0, 1);
+        client.MaxStreams.ShouldBe(1_024);
+    }
+
+    [Test]
     public async Task Pings_and_renewals_pass_the_writes_that_wait()
     {
         using var listener = new StubEtcdListener(level: 6);
@@ -105,9 +156,9 @@ internal sealed class EtcdRefusalTests
 
         private int _window = 65_535;
 
-        public Client(int port)
+        public Client(int port, params byte[] moreSettings)
         {
-            Raw = new RawHttp2(port);
+            Raw = new RawHttp2(port, moreSettings);
             TakeSettings(Raw.FirstSettings);
         }
 
@@ -116,6 +167,9 @@ internal sealed class EtcdRefusalTests
         public int LastStream { get; private set; } = -1;
 
         public int MaxStreams { get; private set; }
+
+        /// <summary>The streams whose window the listener has widened.</summary>
+        public List<int> Opened { get; } = [];
 
         public void Send(byte[] headers, IMessage? request = null)
         {
@@ -139,6 +193,7 @@ internal sealed class EtcdRefusalTests
             var (type, stream, body) = Raw.Read();
             type.ShouldNotBe(GoAway);
             if ((type, stream) == (WindowUpdate, 0)) _window += BinaryPrimitives.ReadInt32BigEndian(body);
+            else if (type == WindowUpdate) Opened.Add(stream);
             if (type == Settings) TakeSettings(body);
             return type;
         }

@@ -15,11 +15,13 @@ internal sealed class RawHttp2 : IDisposable
     private readonly TcpClient _client;
 
     /// <summary>Returns when the server has answered with its settings.</summary>
-    public RawHttp2(int port)
+    public RawHttp2(int port, params byte[] moreSettings)
     {
         _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000, NoDelay = true };
-        _client.GetStream().Write(Preface);
-        Send(Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
+        var greeting = new ArrayBufferWriter<byte>();
+        greeting.Write(Preface);
+        WriteFrame(greeting, Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0, .. moreSettings]);
+        _client.GetStream().Write(greeting.WrittenSpan);
         FirstSettings = Read().Body;
     }
 
