@@ -20,6 +20,12 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
     private readonly byte[] _value = RandomNumberGenerator.GetBytes(valueBytes);
     private readonly List<Round> _rounds = [];
 
+    /// <summary>
+    /// 0.4.0 takes a burst for a slow disk, and each failback then waits twice as long. The keys of the etcd listener
+    /// have one primary, so the place of the others does not matter.
+    /// </summary>
+    private bool OldAwaitsBalance => listener != "etcd";
+
     /// <summary>Returns the time of this build over that of 0.4.0, or null if a burst has failed.</summary>
     public async Task<double?> RunAsync(OpenCluster baseline, OpenCluster current, CancellationToken stop)
     {
@@ -29,11 +35,11 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
         var (count, maxCount) = (Math.Min(4000, 24_000_000 / valueBytes), MaxBytes / valueBytes);
         for (var (attempt, full) = (0, 0); attempt < MaxAttempts && full < Rounds; attempt++)
         {
-            var (old, _) = await SendAsync(baseline, oldWriter, count, stop);
+            var (old, _) = await SendAsync(baseline, oldWriter, count, OldAwaitsBalance, stop);
             if (old.Failures > 0) maxCount = Math.Max(1, Math.Min(count * 3 / 4, count - old.Failures));
             else if (old.Seconds <= MaxSeconds)
             {
-                var (puts, status) = await SendAsync(current, writer, count, stop);
+                var (puts, status) = await SendAsync(current, writer, count, awaitsBalance: true, stop);
                 _rounds.Add(new Round(old.Seconds, puts, status));
                 if (old.Seconds >= MinSeconds || count == maxCount) full++;
             }
@@ -50,12 +56,12 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
 
     /// <summary>Also returns the cluster's status, unless it is healthy.</summary>
     private async Task<(PutLoad Puts, string Status)> SendAsync(
-        OpenCluster cluster, IHeavyWriter writer, int count, CancellationToken stop)
+        OpenCluster cluster, IHeavyWriter writer, int count, bool awaitsBalance, CancellationToken stop)
     {
         var prefix = $"{Target.KeyspaceOf(listener)}{valueBytes}/";
         var puts = await PutLoad.ClosedLoopAsync(count, count, n => writer.PutAsync($"{prefix}{n}", _value), stop);
         var status = cluster.Status();
-        await cluster.RestAsync(stop);
+        await cluster.RestAsync(stop, awaitsBalance);
 
         // A put needs only two replicas, so the third may still be writing the burst.
         var onlyLags = status.Out.Contains("catching_up") && !status.Out.Contains("overloaded")

@@ -39,11 +39,11 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
     public ProcessResult Status() => cluster.Operate("cluster", "status");
 
     /// <summary>Waits for health and balance, and for up to ten seconds until the flushes have ended.</summary>
-    public async Task RestAsync(CancellationToken stop)
+    public async Task RestAsync(CancellationToken stop, bool awaitsBalance = true)
     {
         const double intervalSeconds = 0.25, idleShare = 0.1;
         cluster.Done("cluster", "status", "--wait", "90s");
-        await cluster.WaitForBalanceAsync();
+        if (awaitsBalance) await cluster.WaitForBalanceAsync();
         using var samples = new PeriodicTimer(TimeSpan.FromSeconds(intervalSeconds));
         for (var waited = 0.0; waited < 10; waited += intervalSeconds)
         {
