@@ -20,7 +20,7 @@ public static class RestartTurn
         && StopSafety.Of(cluster, [node]) is { IsSafe: true, Reasons.Count: 0 };
 
     /// <summary>
-    /// The names of the nodes that went down during a rollout, and have not run for a minute since. They need not be
+    /// The names of the nodes that went down during an upgrade, and have not run for a minute since. They need not be
     /// members any more. One report is enough, because a node forgets them when it restarts.
     /// </summary>
     internal static IEnumerable<string> Awaited(ClusterHealth cluster) =>

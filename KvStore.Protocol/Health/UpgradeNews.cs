@@ -13,7 +13,7 @@ public static class UpgradeNews
     public static string Of(ClusterHealth cluster) =>
         HaltOf(cluster) is { } halt ? $"{halt.What}. {halt.Advice}" : ProgressOf(cluster);
 
-    /// <summary>Says why a rollout has stopped, and how to continue. Null if it has not.</summary>
+    /// <summary>Says why an upgrade has stopped, and how to continue. Null if it has not.</summary>
     internal static (string What, string Advice)? HaltOf(ClusterHealth cluster)
     {
         var running = cluster.Members.Where(member => member.Status is not null).ToList();

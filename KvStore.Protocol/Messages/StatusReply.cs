@@ -58,7 +58,7 @@ public enum NodeState : byte
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
 /// string address of its etcd listener, <see cref="UsageReport"/>,
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
-/// list of strings: the members for which a rollout waits, list of <see cref="PartitionSize"/>,
+/// list of strings: the members for which an upgrade waits, list of <see cref="PartitionSize"/>,
 /// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas,
 /// u8 1 = it is overloaded, list of <see cref="ExpiryWarning"/>
 /// </code>
@@ -182,7 +182,7 @@ public sealed partial record StatusReply
     internal IReadOnlyList<ushort> Foreign { get; init; } = [];
 
     /// <summary>
-    /// The names of the members that went down during a rollout, and have not run for a minute since.
+    /// The names of the members that went down during an upgrade, and have not run for a minute since.
     /// </summary>
     internal IReadOnlyList<string> AwaitedMembers { get; init; } = [];
 

@@ -39,7 +39,7 @@ public sealed class RestartTurnTests
     }
 
     [Test]
-    public void One_report_of_a_node_that_has_not_come_back_stops_the_rollout()
+    public void One_report_of_a_node_that_has_not_come_back_stops_the_upgrade()
     {
         var answers = Cluster(2, 3).With(3, status => status with { AwaitedMembers = ["n9"] });
         Next(answers).ShouldBeEmpty();
@@ -60,18 +60,18 @@ public sealed class RestartTurnTests
     [Test]
     public void A_node_has_come_back_when_its_new_process_has_run_for_a_minute()
     {
-        var tracker = new RolloutTracker();
+        var tracker = new UpgradeTracker();
         Update(tracker, Cluster(1)).ShouldBeEmpty();
         Update(tracker, Cluster().With(1, _ => null)).ShouldBe(["n1"]);
         Update(tracker, Cluster().With(1, status => status with { BootId = 1, UptimeMs = 59_000 })).ShouldBe(["n1"]);
         Update(tracker, Cluster().With(1, status => status with { BootId = 2, UptimeMs = 60_000 })).ShouldBeEmpty();
-        Update(tracker, Cluster().With(1, _ => null)).ShouldBeEmpty("a failure outside a rollout stops no later one");
+        Update(tracker, Cluster().With(1, _ => null)).ShouldBeEmpty("a failure outside an upgrade stops no later one");
     }
 
     [Test]
     public void A_restart_excuses_no_later_failure_and_that_of_an_old_program_none()
     {
-        var tracker = new RolloutTracker();
+        var tracker = new UpgradeTracker();
         Update(tracker, Cluster(1, 2));
         Update(tracker, Cluster(2).With(1, _ => null));
         var withoutN2 = Cluster().With(1, status => status with { BootId = 1 }).With(2, _ => null);
@@ -81,16 +81,16 @@ public sealed class RestartTurnTests
     }
 
     [Test]
-    public void A_node_that_leaves_during_a_rollout_is_not_awaited()
+    public void A_node_that_leaves_during_an_upgrade_is_not_awaited()
     {
-        var (tracker, answers) = (new RolloutTracker(), Cluster(1, 2));
+        var (tracker, answers) = (new UpgradeTracker(), Cluster(1, 2));
         Update(tracker, answers);
         answers.All[0] = answers.All[0] with { Member = answers.All[0].Member with { State = MemberState.Leaving } };
         Update(tracker, answers);
         Update(tracker, answers.With(1, _ => null)).ShouldBeEmpty();
     }
 
-    private static string[] Update(RolloutTracker tracker, Answers answers) =>
+    private static string[] Update(UpgradeTracker tracker, Answers answers) =>
         tracker.Update(new ClusterHealth(answers.Topology, answers.All));
 
     private static ushort[] Next(Answers answers)

@@ -34,7 +34,7 @@ internal sealed class HealthReporter(
 
     private readonly HashSet<NodeId> _informed = [];
     private readonly ByteBuffer _buffer = new();
-    private readonly RolloutTracker _rollout = new();
+    private readonly UpgradeTracker _upgrade = new();
     private string[] _awaitedMembers = [];
     private ulong _informedVersion;
     private ClusterHealth? _health;
@@ -299,7 +299,7 @@ internal sealed class HealthReporter(
         var health = new ClusterHealth(now, [.. now.Members.Select(member => new MemberAnswer(
             member, member.Node == own.Node ? own : heartbeats.Find(new NodeId(member.Node))?.Report))]);
         Volatile.Write(ref _health, health);
-        Volatile.Write(ref _awaitedMembers, _rollout.Update(health));
+        Volatile.Write(ref _awaitedMembers, _upgrade.Update(health));
         if (heartbeats.KnowsWhoIsDown) LogChange(health);
     }
 

@@ -5,10 +5,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Cluster.Health;
 
 /// <summary>
-/// Remembers the members that go down while any member waits for its restart. The cluster's health cannot stop a
-/// rollout, because it recovers once other nodes have taken the replicas. Only one thread may use it.
+/// Remembers the members that go down while any member waits for its restart. The cluster's health cannot stop an
+/// upgrade, because it recovers once other nodes have taken the replicas. Only one thread may use it.
 /// </summary>
-internal sealed class RolloutTracker
+internal sealed class UpgradeTracker
 {
     /// <summary>The key is the name, so that a node that rejoins with an empty store has come back, too.</summary>
     private readonly SortedDictionary<string, Sighting> _seen = new(StringComparer.Ordinal);
@@ -31,7 +31,7 @@ internal sealed class RolloutTracker
         {
             if (status.UptimeMs < RestartTurn.ProvenMs) return;
 
-            // This member has restarted and runs well. So members that failed before it no longer stop the rollout.
+            // This member has restarted and runs well. So members that failed before it no longer stop the upgrade.
             if (before.AwaitsRestart)
                 foreach (var name in SeenLastBefore(before.Round)) _seen.Remove(name);
         }
