@@ -15,6 +15,7 @@ bench() {
       ;;
     peers | workloads)
       need_peers
+      if [[ $what == peers ]]; then need_valkey; fi
       build_if_older
       ;;
     http)

@@ -40,6 +40,9 @@ note_origin() {
   processor=$(LC_ALL=C lscpu | sed -nE 's/\((R|TM)\)//g; s/^Model name: *//p')
   peers="etcd $(version etcd --version)"
   if command -v redis-server > /dev/null; then peers+=", Redis $(version redis-server --version)"; fi
+  if grep -q '"valkey"' "KvStore.Bench/Results/$1"; then
+    peers+=", Valkey $(PATH=$PATH:out/tools/valkey-server/bin version valkey-server --version)"
+  fi
   others=$(grep -v "^$1" "$origins")
   printf '%s\n%s\t%s\t%s\t%s\n' "$others" "$1" "$(packaging/version.sh)" "$(nproc) $cores ($processor)" "$peers" |
     LC_ALL=C sort > "$origins"

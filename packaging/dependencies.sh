@@ -159,6 +159,13 @@ need_emulation_tools() {
   need unshare util-linux
 }
 
+# Its folder comes last in PATH, because it also has a redis-server.
+need_valkey() {
+  if command -v valkey-server > /dev/null; then return; fi
+  need_from_conda valkey-server '>=8'
+  PATH=$PATH:$PWD/out/tools/valkey-server/bin
+}
+
 need_peers() {
   local missing=()
   command -v etcd > /dev/null || missing+=(etcd-server)

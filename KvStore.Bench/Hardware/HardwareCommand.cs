@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Bench.Cluster;
 using KvStore.Bench.Emulation;
+using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Hardware;
@@ -11,7 +12,8 @@ internal sealed class HardwareCommand
     private static readonly string[] Overload = ["overload"];
     private static readonly string[] OfSmallStore = ["latency", "round-trips", "bad-disk"];
     private static readonly string[] OfLargeStore = ["bulk", "snapshot", "cold", "sustained"];
-    private static readonly string[] AllParts = [.. OfSmallStore, .. OfLargeStore, .. Overload];
+    private static readonly string[] AllParts =
+        [.. OfSmallStore, PreferredZonePart.Name, .. OfLargeStore, .. Overload];
 
     private readonly CommonOptions _common = new();
     private readonly Option<string[]> _parts = ClusterCommand.PartsOption(AllParts, AllParts);
@@ -32,6 +34,7 @@ internal sealed class HardwareCommand
             own._parts, own._rounds, own._peerRounds, own._keep,
         };
         own._common.AddTo(command, ["kvd", "etcd", "redis"]);
+        own._common.Stores.AcceptOnlyFromAmong("kvd", "etcd", "redis", KvdCluster.EtcdName);
         command.SetAction((arguments, cancellation) => Sandbox.IsInside
             ? own.RunAsync(arguments, Sandbox.WatchFirstProcess(cancellation))
             : Sandbox.RunAsync(cancellation));
@@ -70,6 +73,8 @@ internal sealed class HardwareCommand
             if (parts.Contains("bad-disk"))
                 await BadDiskPart.RunAsync(bed);
         }));
+        await TakeTurnsAsync(
+            [PreferredZonePart.Name], (store, _) => run.WithClusterAsync(store, PreferredZonePart.RunAsync));
         await TakeTurnsAsync(OfLargeStore, (store, parts) => BackgroundParts.RunAsync(run, store, parts));
         await TakeTurnsAsync(Overload, (store, _) => OverloadPart.RunAsync(run, store));
 
@@ -88,7 +93,7 @@ internal sealed class HardwareCommand
         // Redis has neither deadlines nor refusals. It reads nothing from disk, and etcd maps its whole file.
         bool Has(string store, string part) => (store, part) switch
         {
-            ("redis", "round-trips" or "overload") or (not "kvd", "cold") => false,
+            ("redis", "round-trips" or "overload") or (not "kvd", "cold" or PreferredZonePart.Name) => false,
             ("etcd" or "redis", _) when !OfSmallStore.Contains(part) => round <= (arguments.GetValue(_peerRounds) ?? round),
             _ => true,
         };

@@ -1,6 +1,5 @@
 using KvStore.Bench.Emulation;
 using KvStore.Bench.Load;
-using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Hardware;
 
@@ -24,15 +23,8 @@ internal static class LatencyPart
             if (profile == Profile.Cloud)
                 await MeasureOneAsync("quorum get", LoadOperation.QuorumGet);
 
-            async Task MeasureOneAsync(string name, LoadOperation operation)
-            {
-                if (!bed.Clients.Supports(operation))
-                    return;
-                await bed.Clients.Loop(operation, rate).RunAsync(bed.WaitAsync(0.1));
-                OpenLoop loop = bed.Clients.Loop(operation, rate);
-                Samples samples = await bed.MeasureAsync(() => loop.RunAsync(bed.WaitAsync(seconds)));
-                bed.ReportLatency($"{name}, {profile.Name}, {rate}/s", samples);
-            }
+            Task MeasureOneAsync(string name, LoadOperation operation) =>
+                bed.MeasureLatencyAsync($"{name}, {profile.Name}", operation, rate, seconds);
         }
     }
 }

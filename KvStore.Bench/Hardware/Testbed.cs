@@ -56,6 +56,16 @@ internal sealed class Testbed(HardwareRun run, EmulatedHosts hosts, ServerCluste
     public Task<Samples> ProbeAsync(Task end) =>
         MeasureAsync(() => clients.Loop(LoadOperation.StrongPut, ProbeRate).RunAsync(end));
 
+    /// <summary>Reports the latency of an operation after a warm-up, if the store has that operation.</summary>
+    public async Task MeasureLatencyAsync(string what, LoadOperation operation, int rate, double seconds)
+    {
+        if (!clients.Supports(operation))
+            return;
+        await clients.Loop(operation, rate).RunAsync(WaitAsync(0.1));
+        OpenLoop loop = clients.Loop(operation, rate);
+        ReportLatency($"{what}, {rate}/s", await MeasureAsync(() => loop.RunAsync(WaitAsync(seconds))));
+    }
+
     /// <summary>Waits until the disks were nearly idle for so long, but for at most a minute.</summary>
     public async Task SettleAsync(double idleSeconds)
     {

@@ -11,9 +11,9 @@ internal readonly record struct LoadCell(string Store, LoadOperation Operation)
     {
         ("etcd" or KvdCluster.EtcdName, LoadOperation.StrongPut) => "put",
         ("etcd" or KvdCluster.EtcdName, LoadOperation.QuorumGet) => "linearizable get",
-        ("redis", LoadOperation.StrongPut) => "SET + WAIT 1",
-        ("redis", LoadOperation.FastPut) => "SET",
-        ("redis", LoadOperation.LocalGet) => "GET",
+        ("redis" or "valkey", LoadOperation.StrongPut) => "SET + WAIT 1",
+        ("redis" or "valkey", LoadOperation.FastPut) => "SET",
+        ("redis" or "valkey", LoadOperation.LocalGet) => "GET",
         (_, LoadOperation.StrongPut) => "strong put",
         (_, LoadOperation.FastPut) => "fast put",
         (_, LoadOperation.QuorumGet) => "quorum get",

@@ -7,7 +7,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>`peers`: kvd beside etcd, Redis and an earlier build of itself, under the same closed-loop load.</summary>
+/// <summary>`peers`: kvd beside etcd, Redis, Valkey and an earlier build of itself, under the same closed-loop load.</summary>
 internal sealed class PeersCommand
 {
     private static readonly TimeSpan ProbeTime = TimeSpan.FromSeconds(0.5);
@@ -38,11 +38,11 @@ internal sealed class PeersCommand
     private Command Build()
     {
         _transports.AcceptOnlyFromAmong("plain", "tls");
-        var command = new Command("peers", "measure kvd, etcd and Redis in alternation under the same load")
+        var command = new Command("peers", "measure kvd, etcd, Redis and Valkey in alternation under the same load")
         {
             _rounds, _seconds, _clients, _transports, _keys, _valueBytes, _baseline,
         };
-        _common.AddTo(command, ["kvd", "etcd", "redis"]);
+        _common.AddTo(command, ["kvd", "etcd", "redis", "valkey"]);
         command.Validators.Add(result =>
         {
             if (result.Errors.Any() || result.Children.Any(static child => child.Errors.Any()))

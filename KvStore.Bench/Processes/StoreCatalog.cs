@@ -10,7 +10,7 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
 {
     private const int PortsPerStore = 10;
 
-    public static IReadOnlyList<string> Names => ["kvd", "etcd", "redis", KvdCluster.EtcdName];
+    public static IReadOnlyList<string> Names => ["kvd", "etcd", "redis", "valkey", KvdCluster.EtcdName];
 
     /// <exception cref="FileNotFoundException">kvd is not built.</exception>
     public KvdBinary Kvd => KvdBinary.Find(kvdPath);
@@ -30,7 +30,8 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
             StartsBalanced = !isQuick,
         },
         "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore, isSecured),
-        "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore), isSecured),
+        "redis" => new RedisCluster(name, dataParent, firstPort + (2 * PortsPerStore), isSecured),
+        "valkey" => new RedisCluster(name, dataParent, firstPort + (4 * PortsPerStore), isSecured),
         KvdCluster.EtcdName => new KvdCluster(Kvd, dataParent, firstPort + (5 * PortsPerStore), partitions, name: name)
         {
             StartsBalanced = !isQuick,

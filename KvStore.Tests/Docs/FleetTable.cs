@@ -11,13 +11,23 @@ internal static class FleetTable
     {
         var figures = results.Names.Select(name => name.Split(": ", 2)).Where(name => Targets.Contains(name[0]))
             .GroupBy(name => name[1], name => name[0]);
-        return Table(["figure (over etcd)", .. Targets], [.. figures.Select(targets => Row(results, targets))]);
+        var rows = new List<string[]>();
+        foreach (var scenario in figures.GroupBy(targets => targets.Key.Split(": ")[0]))
+        {
+            foreach (var (index, targets) in scenario.Index())
+            {
+                var label = index == 0 ? targets.Key : $"… {targets.Key[(scenario.Key.Length + 2)..]}";
+                rows.Add([label, .. Cells(results, targets)]);
+            }
+        }
+
+        return Table(["figure (over etcd)", .. Targets], [.. rows]);
     }
 
-    private static string[] Row(BenchResults results, IGrouping<string, string> targets)
+    private static string[] Cells(BenchResults results, IGrouping<string, string> targets)
     {
         var etcd = targets.Contains("etcd") ? results.Figure($"etcd: {targets.Key}", "peer") : 0;
-        return [targets.Key, .. Targets.Select(target => targets.Contains(target) ? CellOf(target) : "")];
+        return [.. Targets.Select(target => targets.Contains(target) ? CellOf(target) : "")];
 
         string CellOf(string target)
         {

@@ -7,12 +7,13 @@ namespace KvStore.Tests.Docs;
 internal static class HardwareTables
 {
     private const string Sustained = "beside 1,500 puts of 4 KiB a second";
+    private const string PreferredZone = "sites with a preferred zone";
 
     private static readonly BenchResults Results = BenchResults.Of("hardware");
     private static readonly string[] All = ["kvd", "etcd", "redis"];
     private static readonly string[] WithEtcd = ["kvd", "etcd"];
     private static readonly string[] WithRedis = ["kvd", "redis"];
-    private static readonly string[] Profiles = ["ssd", "cloud", "sites"];
+    private static readonly string[] Profiles = ["ssd", "cloud", "sites", PreferredZone];
     private static readonly string[] Faults = ["takes 20 ms", "takes 100 ms", "stalls"];
     private static readonly string[] Calls = ["put", "txn", "grant", "linearizable get", "serializable get"];
 
@@ -22,6 +23,8 @@ internal static class HardwareTables
         HeadlineRow("median fast put", WithRedis, _ => "fast put, cloud, 200/s: median"),
         HeadlineRow("median linearizable get", WithEtcd, _ => "quorum get, cloud, 200/s: median"),
         HeadlineRow("median strong put, with sites 25 ms apart", All, _ => "strong put, sites, 200/s: median"),
+        HeadlineRow("… with kvd's preferred zone at the client's site", ["kvd"], _ =>
+            $"strong put, {PreferredZone}, 200/s: median"),
         HeadlineRow("p99 of strong puts while a leader's disk stalls", All, store =>
             $"strong put, {(store == "kvd" ? "one" : "the leader's")} disk stalls: p99"),
     ];
@@ -103,7 +106,8 @@ internal static class HardwareTables
     {
         return [profile, Put("kvd"), Put("kvd", "fast"), Put("etcd"), Put("redis"), Put("redis", "fast")];
 
-        string Put(string store, string mode = "strong") => Of(store, $"{mode} put, {profile}, 200/s: median", "ms");
+        string Put(string store, string mode = "strong") =>
+            profile == PreferredZone && store != "kvd" ? "" : Of(store, $"{mode} put, {profile}, 200/s: median", "ms");
     }
 
     /// <summary>Small counts are whole numbers, and 99.6 % must not become 100.</summary>

@@ -17,6 +17,7 @@ internal static class PerformancePage
     private static readonly BenchResults Sizes = BenchResults.Of("sizes");
     private static readonly BenchResults Fleets = BenchResults.Of("coordination");
     private static readonly BenchResults Services = BenchResults.Of("services");
+    private static readonly BenchResults Rollouts = BenchResults.Of("rollout");
 
     private static string TeamCost => Cell(Sizes.Figure("strong put, 9 nodes: CPU over three clusters"), "×");
 
@@ -42,6 +43,10 @@ internal static class PerformancePage
         "fleets" => FleetTable.Of(Fleets),
         "services" => Table(
             ["nodes", "idle cluster", "with 1,000 watches", "with their reports"], ServicesRow(3), ServicesRow(9)),
+        "rollouts" => Table(
+            ["one turn", "10 instances", "100 instances"],
+            RolloutRow("CPU time of the nodes", "CPU time of the nodes for a turn"),
+            RolloutRow("time beyond the trial", "time of a turn beyond its trial")),
         "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
         "ratios" => Table(
             ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],
@@ -49,7 +54,10 @@ internal static class PerformancePage
             RatioRow("quorum get", "etcd linearizable get"),
             RatioRow("strong put", "Redis SET + WAIT 1"),
             RatioRow("fast put", "Redis SET"),
-            RatioRow("local get", "Redis GET")),
+            RatioRow("local get", "Redis GET"),
+            RatioRow("strong put", "Valkey SET + WAIT 1"),
+            RatioRow("fast put", "Valkey SET"),
+            RatioRow("local get", "Valkey GET")),
         "operations" => Table(
             ["request", "per second", "median latency", "p99 latency", "CPU"],
             OperationRow("strong put"),
@@ -113,6 +121,13 @@ internal static class PerformancePage
         var (reporting, watching) = (Services.Figure(name), Services.Figure(name, "limit"));
         var idle = reporting - Services.Figure($"{name} above idle");
         return [$"{nodes}", Cell(idle, "%"), Cell(watching, "%"), Cell(reporting, "%")];
+    }
+
+    /// <summary>The limit of a cost with 100 instances is ten times the cost with 10.</summary>
+    private static string[] RolloutRow(string label, string cost)
+    {
+        var name = $"100 instances against 10 x 10: {cost}";
+        return [label, Cell(Rollouts.Figure(name, "limit") / 10, "ms"), Cell(Rollouts.Figure(name), "ms")];
     }
 
     private static string[] FailoverRow(string which) =>

@@ -144,6 +144,14 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         }
     }
 
+    /// <summary>Gives each node a zone of its own, and waits until this server leads all partitions.</summary>
+    public async Task PreferZoneOfAsync(int server, CancellationToken cancellation)
+    {
+        IEnumerable<string> zones = Enumerable.Range(0, size).Select(node => $"--zone={NameOf(node)}=site{node}");
+        await OrderAsync(server, cancellation, ["rebalance", .. zones, $"--prefer-zone=site{server}"]);
+        await WaitForBalanceAsync(cancellation);
+    }
+
     public override async Task StartAsync(CancellationToken cancellation)
     {
         bool isNew = !_initialised;

@@ -6,7 +6,9 @@ using KvStore.Bench.Processes;
 namespace KvStore.Bench.Peers.Redis;
 
 /// <summary>A Redis primary (server 0) with two replicas, every one with `appendfsync always`.</summary>
-internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecured = false) : ServerCluster("redis", dataParent, firstPort)
+/// <param name="name">"redis" or "valkey", which also begins the names of the programs.</param>
+internal sealed class RedisCluster(string name, string dataParent, int firstPort, bool isSecured = false)
+    : ServerCluster(name, dataParent, firstPort)
 {
     private ServerCertificate? _certificate;
 
@@ -21,7 +23,8 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
         new RedisTarget(IPEndPoint.Parse(Primary), design, _certificate);
 
-    public override (string Program, string[] Arguments) CommandLineGet(string key) => ("redis-cli", [.. ToolArguments(), "get", key]);
+    public override (string Program, string[] Arguments) CommandLineGet(string key) =>
+        ($"{Name}-cli", [.. ToolArguments(), "get", key]);
 
     protected override ServerProcess Launch(int server)
     {
@@ -43,14 +46,14 @@ internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecu
             arguments.AddRange(["--replicaof", $"{HostOf(0)} {Port(0)}"]);
         if (Hosts is not null)
             arguments.AddRange(["--protected-mode", "no"]);
-        return Start(server, ["redis-server", .. arguments]);
+        return Start(server, [$"{Name}-server", .. arguments]);
     }
 
     protected override string NameOf(int server) => $"r{server + 1}";
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
-        CommandRun info = await CommandRun.RunAsync("redis-cli", [.. ToolArguments(), "info", "replication"], cancellation);
+        CommandRun info = await CommandRun.RunAsync($"{Name}-cli", [.. ToolArguments(), "info", "replication"], cancellation);
         return info.Output.Split("state=online").Length == Servers;
     }
 
