@@ -33,13 +33,16 @@ internal static class CommandsPage
         return page.ToString();
     }
 
-    /// <summary>An option that an earlier command has with the same meaning is only named.</summary>
+    /// <summary>An argument that an earlier command has with the same meaning is only named.</summary>
     private static void Describe(Markdown page, string command, HelpRow[] rows, Dictionary<HelpRow, string> firstUses)
     {
-        var own = rows.Where(row => !row.Term.StartsWith('-') || firstUses.TryAdd(row, command)).ToList();
+        var own = rows.Where(row => !MayBeShared(row) || firstUses.TryAdd(row, command)).ToList();
         if (own.Count > 0) Table(page, "Argument", own);
         page.SameAs(rows.Except(own).Select(row => (Markdown.Code(row.Term), firstUses[row])));
     }
+
+    /// <summary>A link would be no shorter than the meaning of most operands.</summary>
+    private static bool MayBeShared(HelpRow row) => row.Term.StartsWith('-') || row.Meaning.Length > 60;
 
     private static void Table(Markdown page, string title, IEnumerable<HelpRow> rows) => page.Table(
         [title, "Meaning"], rows.Select(row => new[] { Markdown.Code(row.Term), Markdown.Plain(row.Meaning) }));

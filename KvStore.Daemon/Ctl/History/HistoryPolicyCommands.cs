@@ -98,7 +98,7 @@ internal sealed class HistoryDisableCommand : AdminCommand
     private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
     private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask on a terminal");
 
-    public HistoryDisableCommand() : base("disable", "end the history of a prefix, and delete it", "kvctl history disable '{shop}/'")
+    public HistoryDisableCommand() : base("disable", "end and delete the history of a prefix", "kvctl history disable '{shop}/'")
     {
         Arguments.Add(_scope.Prefix);
         AddOptions(_scope.All, _scope.Manual, _yes);

@@ -177,7 +177,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from edit' -l show-secrets -d 'on a
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a show -d 'list who changed a key, when, and to what'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a list -d 'list the prefixes that have a history'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a enable -d 'record the changes of the keys with a prefix'
-complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a disable -d 'end the history of a prefix, and delete it'
+complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a disable -d 'end and delete the history of a prefix'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and not __fish_seen_subcommand_from show list enable disable purge' -a purge -d 'delete the past values of keys'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and __fish_seen_subcommand_from show' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from history; and __fish_seen_subcommand_from show' -l prefix -x -a '(__kvctl_ask keys)' -d 'list the changes of all keys with this prefix'

@@ -365,7 +365,7 @@ _kvctl() {
             'show:list who changed a key, when, and to what'
             'list:list the prefixes that have a history'
             'enable:record the changes of the keys with a prefix'
-            'disable:end the history of a prefix, and delete it'
+            'disable:end and delete the history of a prefix'
             'purge:delete the past values of keys'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Commands that only the local node runs take only a socket from it'
