@@ -13,7 +13,7 @@ internal static class LoadBugs
         new("heavy-flow-enters-the-log", "light flows and renewals pass a heavy flow",
             new PlantedEdit(Admission, "(Window.HasRoom && !_queue.HasReady)", "true"))
         {
-            Story = nameof(FairnessTests),
+            Story = nameof(Node.Admission.BurstTests.A_burst_of_three_seconds_waits_and_a_light_client_passes_it),
         },
         new("burst-is-an-overload", "only a queue that has not drained for 5 s is an overload",
             new PlantedEdit(Admission, "_standing.IsOverloaded(NowNs)", "_standing.AgeNs(NowNs) > 0"))

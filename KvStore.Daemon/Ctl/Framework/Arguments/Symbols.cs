@@ -116,16 +116,16 @@ internal static class Symbols
     /// <summary>A positional argument of a certain form.</summary>
     public static Argument<T> Operand<T>(
         string name, string description, string expected, WordParser<T> parse) => new(name)
-    {
-        Description = description,
-        HelpName = name,
-        CustomParser = result =>
         {
-            var word = TextOf(result.Tokens[0]);
-            if (!parse(word, out var value)) result.AddError($"'{word}' is not {expected}");
-            return value;
-        },
-    };
+            Description = description,
+            HelpName = name,
+            CustomParser = result =>
+            {
+                var word = TextOf(result.Tokens[0]);
+                if (!parse(word, out var value)) result.AddError($"'{word}' is not {expected}");
+                return value;
+            },
+        };
 
     public static Argument<string?> OptionalOperand(string name, string description) =>
         Checked(Optional(name, description));
