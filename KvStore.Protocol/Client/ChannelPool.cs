@@ -7,6 +7,8 @@ namespace KvStore.Protocol.Client;
 /// <summary>A client's channels by address, and the timer that drives their deadlines and pings.</summary>
 internal sealed class ChannelPool : IDisposable
 {
+    private const int StaleTopologyTickMs = 250;
+
     private readonly ConcurrentDictionary<string, NodeChannel> _channels = new(StringComparer.Ordinal);
     private readonly KvClientOptions _options;
     private readonly TickTimer _timer;
@@ -62,6 +64,6 @@ internal sealed class ChannelPool : IDisposable
     {
         var (dueMs, topologyVersion) = (TickTimer.Never, 0UL);
         foreach (var (_, channel) in _channels) dueMs = Math.Min(dueMs, channel.Tick(nowMs, ref topologyVersion));
-        return TopologySeen?.Invoke(topologyVersion) == true ? nowMs : dueMs;
+        return TopologySeen?.Invoke(topologyVersion) == true ? Math.Min(dueMs, nowMs + StaleTopologyTickMs) : dueMs;
     }
 }

@@ -65,9 +65,13 @@ internal sealed class NodeConnection : IDisposable
     public bool IsOpen => Volatile.Read(ref _closed) == 0;
 
     /// <summary>Whether a ping is overdue. The node may be paused or cut off, which its open connection does not show.</summary>
-    public bool IsSilent => Volatile.Read(ref _isSilent);
+    public bool IsSilent => Volatile.Read(ref _isSilent) && _connection.LastReceivedMs < Volatile.Read(ref _pingSentMs);
 
     public RoundTrip RoundTrip { get; }
+
+    private long SilentAtMs => _pingSentMs + SilentAfterMs + RoundTrip.UsualMs;
+
+    private long DeadAtMs => _pingSentMs + Math.Max(_intervalMs / 3, ShortestGraceMs) + RoundTrip.UsualMs;
 
     /// <summary>Connects and performs the handshake.</summary>
     /// <exception cref="KvException">The node does not answer, or refuses the handshake.</exception>
@@ -124,10 +128,11 @@ internal sealed class NodeConnection : IDisposable
         CheckLiveness(nowMs);
         if (RoundTrip.IsDue(nowMs)) SendPing();
 
-        // While a ping is unanswered, each step needs a tick: the answer ends the silence, and a gap between ticks reveals a pause of this process.
-        if (_pingSentMs != 0) return nowMs;
         var dueMs = Math.Min(_pending.EarliestMs, RoundTrip.NextMs);
-        return Math.Min(dueMs, PingDueMs(_pending.Count, _pending.Polls));
+        if (_pingSentMs == 0) return Math.Min(dueMs, PingDueMs(_pending.Count, _pending.Polls));
+
+        // While a ping is unanswered, only regular ticks can reveal a pause of this process.
+        return Math.Min(Math.Min(dueMs, nowMs + (PauseMs / 2)), _isSilent ? DeadAtMs : SilentAtMs);
     }
 
     /// <summary>
@@ -167,12 +172,13 @@ internal sealed class NodeConnection : IDisposable
 
     private void CheckLiveness(long nowMs)
     {
+        if (_connection.LastReceivedMs >= _pingSentMs) _pingSentMs = 0;
+
         // A pause of this process is not a silence of the other side.
         if (nowMs - _lastTickMs > PauseMs && _pingSentMs != 0) _pingSentMs = nowMs;
         _lastTickMs = nowMs;
-        if (_connection.LastReceivedMs >= _pingSentMs) _pingSentMs = 0;
         var wasSilent = _isSilent;
-        Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs - _pingSentMs > SilentAfterMs + RoundTrip.UsualMs);
+        Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs >= SilentAtMs);
         if (_isSilent && !wasSilent) FailRepeatable();
         if (_pingSentMs == 0)
         {
@@ -180,7 +186,7 @@ internal sealed class NodeConnection : IDisposable
             _pingSentMs = nowMs;
             SendPing();
         }
-        else if (nowMs - _pingSentMs > Math.Max(_intervalMs / 3, ShortestGraceMs) + RoundTrip.UsualMs)
+        else if (nowMs >= DeadAtMs)
         {
             Close("the connection is silent and does not answer a Ping");
         }

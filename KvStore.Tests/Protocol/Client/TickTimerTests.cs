@@ -89,6 +89,48 @@ public sealed class TickTimerTests
         ticks.ShouldBeLessThan(15);
     }
 
+    /// <summary>Hundreds of clients on a node's host must not take its CPU time when it is slow.</summary>
+    [TestCase(false)]
+    [TestCase(true)]
+    public async Task A_client_sleeps_while_it_waits_for_a_silent_node(bool isTopologyStale)
+    {
+        await using var node = new StubNode(1, _ => { }) { Mute = true };
+        var options = new KvClientOptions { Endpoints = [node.Address], ConnectTimeout = s_patience };
+        using var channels = new ChannelPool(options with { PingInterval = TimeSpan.FromSeconds(6) });
+        var ticks = 0;
+        channels.TopologySeen = _ => Interlocked.Increment(ref ticks) > 0 && isTopologyStale;
+        var (connection, _) = await channels.Get(node.Address).ConnectAsync(Deadline.After(s_patience), default);
+        var began = Deadline.NowMs;
+        var reply = await connection!
+            .SendAsync(new OtherRequest(FrameType.Changes), _ => 0, Deadline.After(s_patience), default, default);
+        reply.Message.ShouldContain("does not answer a Ping");
+        ((long)ticks).ShouldBeLessThan(10 + ((Deadline.NowMs - began) / 200));
+    }
+
+    [Test]
+    public async Task A_tick_after_a_pause_of_the_client_counts_an_answer_from_before_it()
+    {
+        await using var node = new StubNode(1, request => request.Reply(FrameType.TopologyReply, _ => { }));
+        node.Mute = true;
+        using var timer = new TickTimer(_ => TickTimer.Never, TimeProvider.System, () => 0);
+        var options = new KvClientOptions { Endpoints = [node.Address], ConnectTimeout = s_patience };
+        options = options with { PingInterval = TimeSpan.FromMilliseconds(1) };
+        using var connection = await NodeConnection.OpenAsync(node.Address, options, null, 0, timer, default);
+        var pingedMs = Deadline.NowMs + 1;
+        connection.Tick(pingedMs);
+        SpinWait.SpinUntil(() => Deadline.NowMs >= pingedMs);
+        var request = new OtherRequest(FrameType.Topology);
+        (await connection.SendAsync(request, _ => 0, Deadline.After(s_patience), default, default)).Ok.ShouldBeTrue();
+
+        // The late tick must send a new ping, and not wait for a second answer to the first.
+        var pings = node.Pings;
+        var resumedMs = pingedMs + 60_000;
+        connection.RoundTrip.IsDue(resumedMs);
+        connection.Tick(resumedMs);
+        (await connection.SendAsync(request, _ => 0, Deadline.After(s_patience), default, default)).Ok.ShouldBeTrue();
+        node.Pings.ShouldBe(pings + 1);
+    }
+
     /// <summary>A clock with one timer. Both move only in <see cref="Advance"/>.</summary>
     private sealed class ManualTimer : TimeProvider, ITimer
     {
