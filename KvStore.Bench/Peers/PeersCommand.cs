@@ -7,7 +7,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>`peers`: kvd beside etcd, Redis, Valkey and an earlier build of itself, under the same closed-loop load.</summary>
+/// <summary>`peers`: kvd beside etcd, Redis, Valkey and an earlier kvd, under the same closed-loop load.</summary>
 internal sealed class PeersCommand
 {
     private static readonly TimeSpan ProbeTime = TimeSpan.FromSeconds(0.5);

@@ -53,7 +53,8 @@ internal sealed class RedisCluster(string name, string dataParent, int firstPort
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
-        CommandRun info = await CommandRun.RunAsync($"{Name}-cli", [.. ToolArguments(), "info", "replication"], cancellation);
+        CommandRun info = await CommandRun.RunAsync(
+            $"{Name}-cli", [.. ToolArguments(), "info", "replication"], cancellation);
         return info.Output.Split("state=online").Length == Servers;
     }
 
