@@ -79,12 +79,12 @@ check_system() {
 if [[ $# != 0 ]]; then check_system "$@"; fi
 
 source packaging/dependencies.sh
-source packaging/programs.sh
-source packaging/lint.sh
-source packaging/artifacts.sh
+source packaging/programs.sh # build, dev
+source packaging/lint.sh # format, lint
+source packaging/artifacts.sh # docs, package, image, release, clean
 source KvStore.Bench/bench.sh
-source KvStore.Tests/verbs.sh
-source KvStore.Tests/tiers.sh
+source KvStore.Tests/verbs.sh # quick, simulate, chaos, fuzz
+source KvStore.Tests/tiers.sh # test
 source KvStore.Tests/Qualification/qualify.sh
 
 verb=${1:-}

@@ -115,7 +115,7 @@ internal sealed class CollectorHandler(HttpMessageHandler transport, ILogger log
     {
         var header = response?.Headers.RetryAfter;
         var asked = header?.Delta ?? header?.Date - DateTimeOffset.UtcNow ?? TimeSpan.Zero;
-        var own = backoff * RandomNumberGenerator.GetInt32(50, 100) / 100;
+        var own = TimeSpan.FromMilliseconds(Backoff.WithJitterMs(backoff));
         return asked > own ? Min(asked, TraceExport.RetryTime) : own;
     }
 

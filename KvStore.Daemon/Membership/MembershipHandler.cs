@@ -30,7 +30,7 @@ internal sealed class MembershipHandler : IDisposable
     private readonly KvdConfig _config;
     private readonly ILogger _log;
     private readonly BootstrapAndJoin _bootstrap;
-    private readonly JoinAdmission _admission;
+    private readonly JoinResponder _joins;
     private readonly ForcedRecovery _recovery;
     private readonly LegacyBootstrap _legacy;
 
@@ -41,7 +41,7 @@ internal sealed class MembershipHandler : IDisposable
     {
         (_lifecycle, _platform, _config, _log) = (lifecycle, platform, config, log);
         _bootstrap = new BootstrapAndJoin(lifecycle, platform, config, log);
-        _admission = new JoinAdmission(lifecycle, _bootstrap, config.NodeName, platform, log);
+        _joins = new JoinResponder(lifecycle, _bootstrap, config.NodeName, platform, log);
         _recovery = new ForcedRecovery(lifecycle, config.NodeName, platform, log);
         _legacy = new LegacyBootstrap(new LegacyBootstrapSteps(lifecycle, _bootstrap, config, _commands), config);
     }
@@ -137,7 +137,7 @@ internal sealed class MembershipHandler : IDisposable
         switch ((PeerFrame)type)
         {
             case PeerFrame.JoinApplication:
-                return (await _admission.AdmitAsync(JoinApplication.Decode(body.Span))).Encode;
+                return (await _joins.AdmitAsync(JoinApplication.Decode(body.Span))).Encode;
             case PeerFrame.Probe:
                 return await AddressProbe.AnswerAsync(body, cluster, _lifecycle.Identity, _platform.Members);
             case PeerFrame.Survey:
@@ -175,7 +175,7 @@ internal sealed class MembershipHandler : IDisposable
         await _commands.WaitAsync();
         try
         {
-            if (type == FrameType.Invite) return (await _admission.InviteAsync(InviteRequest.Decode(body.Span))).Encode;
+            if (type == FrameType.Invite) return (await _joins.InviteAsync(InviteRequest.Decode(body.Span))).Encode;
             if (type == FrameType.ChangeKey)
             {
                 var request = ChangeKeyRequest.Decode(body.Span);
@@ -186,7 +186,7 @@ internal sealed class MembershipHandler : IDisposable
 
             if (type == FrameType.Init) await _bootstrap.InitAsync(InitRequest.Decode(body.Span));
             else await _bootstrap.JoinAsync(JoinRequest.Decode(body.Span));
-            return _admission.Describe().Encode;
+            return _joins.Describe().Encode;
         }
         finally
         {

@@ -57,7 +57,7 @@ internal sealed class MemberClient(IMemberTransport transport, PeerTimeouts time
         try
         {
             var ack = await ProbeAsync(other.Address, hello, credentials: null, stop);
-            if (needed is not null && ack.FeatureLevel < needed.Number) return PeerAdmission.TooOld(other.Name, needed);
+            if (needed is not null && ack.FeatureLevel < needed.Number) return StartCheck.TooOld(other.Name, needed);
             return ack.Incarnation == other.Incarnation ? "" : $"{self} finds another node than {other.Name} at {other.Address}";
         }
         catch (KvException e)

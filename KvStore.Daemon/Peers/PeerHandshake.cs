@@ -14,7 +14,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// The handshake between two members. Each side states its identity, and proves that it knows the cluster's secret. <see cref="PeerAdmission"/> then decides
+/// The handshake between two members. Each side states its identity, and proves that it knows the cluster's secret. <see cref="StartCheck"/> then decides
 /// whether this start of the peer is accepted.
 /// </summary>
 /// <param name="self">This node.</param>

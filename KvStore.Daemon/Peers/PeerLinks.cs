@@ -32,8 +32,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     /// <summary>The first probe comes soon, because a removed node fails its clients' requests until it stops.</summary>
     private static readonly TimeSpan FirstProbeDelay = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LongestBackOff = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FirstBackoff = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LongestBackoff = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>A removed member stops by itself. Until then it needs replies for its clients.</summary>
@@ -46,7 +46,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     private readonly CancellationTokenSource _stop = new();
     private IPeerListener? _node;
     private PeerHandshake? _handshake;
-    private PeerAdmission? _admission;
+    private StartCheck? _starts;
     private Timer? _checkTimer;
     private bool _isStarted;
 
@@ -64,7 +64,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     {
         _node = node;
         _handshake = new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log);
-        _admission = new PeerAdmission(node, identity, () => _cluster, MemberClient.OverSockets(timeouts), log);
+        _starts = new StartCheck(node, identity, () => _cluster, MemberClient.OverSockets(timeouts), log);
         _links = _cluster.Topology.Members.Where(member => member.Id != self).ToDictionary(member => member.Id, member => new PeerLink(member, _stop.Token));
     }
 
@@ -113,7 +113,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     /// <summary>Receives on an authenticated connection until it ends.</summary>
     public async Task RunAsync(FrameConnection connection, PeerLane lane, AnnouncedStart start)
     {
-        if (!await _admission!.TryAdmitAsync(connection, start, _stop.Token)) return;
+        if (!await _starts!.TryAdmitAsync(connection, start, _stop.Token)) return;
         var peer = start.Member.Id;
         connection.FrameLimit = Limits.FrameBytes;
         if (!TryPut(connection, peer, lane)) return;
@@ -222,8 +222,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
             var control = link[PeerLane.Control];
 
             // A peer sends nothing before it has admitted this node, and its probe for that may take a while.
-            var admissionMs = link.IsHeard ? 0 : timeouts.Handshake.TotalMilliseconds;
-            var isSilent = control?.SilentMs > silenceMs + admissionMs;
+            var checkMs = link.IsHeard ? 0 : timeouts.Handshake.TotalMilliseconds;
+            var isSilent = control?.SilentMs > silenceMs + checkMs;
             foreach (var connection in link.Connections)
                 if (isSilent || (connection != control && connection.StalledMs() > Limits.StalledConnectionMs)) connection.Dispose();
         }
@@ -318,7 +318,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     private async Task DialForeverAsync(PeerLink link, PeerLane lane)
     {
         var member = link.Member;
-        var backoff = new Backoff(FirstBackOff, LongestBackOff);
+        var backoff = new Backoff(FirstBackoff, LongestBackoff);
         string? lastReason = null;
         while (!link.Ended.IsCancellationRequested)
         {

@@ -22,15 +22,15 @@ internal readonly struct BatchSender(
     /// </summary>
     public async ValueTask RetryPartsAsync(ReadOnlyMemory<WriteOperation> operations, WriteResult[] results)
     {
-        var backoff = new RetryPolicy(hasEffect: true);
+        var policy = new RetryPolicy(hasEffect: true);
         for (var retries = 0; !deadline.IsOver; retries++)
         {
             int[] refused = [.. Enumerable.Range(0, results.Length).Where(i => MayPass(results[i], retries))];
             if (refused.Length == 0) return;
             if (refused.Any(i => results[i].Error == KvError.Overloaded))
             {
-                var pauseMs = backoff.NextPauseMs(isOverloaded: true);
-                if (!backoff.HasTimeAfter(pauseMs, deadline.RemainingMs, isOverloaded: true)) return;
+                var pauseMs = policy.NextPauseMs(isOverloaded: true);
+                if (!policy.HasTimeAfter(pauseMs, deadline.RemainingMs, isOverloaded: true)) return;
                 if (!await runner.TryPauseAsync(pauseMs, cancellation).ConfigureAwait(false)) return;
             }
 

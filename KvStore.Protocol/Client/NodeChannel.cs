@@ -6,7 +6,7 @@ namespace KvStore.Protocol.Client;
 /// <summary>All connections to one address. It opens them on demand, replaces broken ones, and backs off from an address that does not answer.</summary>
 internal sealed class NodeChannel : IDisposable
 {
-    private const int LongestBackOffMs = 3000;
+    private const int LongestBackoffMs = 3000;
 
     private readonly KvClientOptions _options;
     private readonly WriteIds _ids;
@@ -17,7 +17,7 @@ internal sealed class NodeChannel : IDisposable
     private readonly CancellationTokenSource _closing = new();
     private Task<KvException?>? _opening;
     private Deadline _openingSlowAfter;
-    private Backoff _backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(LongestBackOffMs));
+    private Backoff _backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(LongestBackoffMs));
     private long _notBeforeMs;
     private uint _turn;
     private long _passedByUntilMs;
@@ -50,7 +50,7 @@ internal sealed class NodeChannel : IDisposable
     public bool HasOpenConnection => _connections.Any(connection => connection is { IsOpen: true });
 
     /// <summary>The time until a connection may be tried again.</summary>
-    public long BackOffMs => Math.Max(0, Volatile.Read(ref _notBeforeMs) - Deadline.NowMs);
+    public long BackoffMs => Math.Max(0, Volatile.Read(ref _notBeforeMs) - Deadline.NowMs);
 
     /// <summary>Whether a connection is open, or one may be tried now.</summary>
     public bool IsUsable => Volatile.Read(ref _notBeforeMs) <= Deadline.NowMs || Ready() is not null;
@@ -130,12 +130,12 @@ internal sealed class NodeChannel : IDisposable
     public bool TryReconnect()
     {
         if (Ack is null || HasOpenConnection) return false;
-        if (BackOffMs == 0) _ = OpenAsync();
+        if (BackoffMs == 0) _ = OpenAsync();
         return true;
     }
 
     /// <summary>Prefers other nodes for a while, because this one answers but is in no cluster.</summary>
-    public void PassBy() => Volatile.Write(ref _passedByUntilMs, Deadline.NowMs + LongestBackOffMs);
+    public void PassBy() => Volatile.Write(ref _passedByUntilMs, Deadline.NowMs + LongestBackoffMs);
 
     /// <param name="topologyVersion">Is raised to the newest topology version that the node has announced.</param>
     /// <returns>When the next tick is due.</returns>
@@ -202,9 +202,7 @@ internal sealed class NodeChannel : IDisposable
         {
             HasRetiredKey = exception is KvException { HasOtherKey: true }
                 && await _pass.IsRetiredAtAsync(Address, _closing.Token).ConfigureAwait(false);
-            var backOffMs = (int)_backoff.Next().TotalMilliseconds;
-            // Jitter: clients that lost a node together do not come back together.
-            Volatile.Write(ref _notBeforeMs, Deadline.NowMs + Random.Shared.Next(backOffMs / 2, backOffMs + 1));
+            Volatile.Write(ref _notBeforeMs, Deadline.NowMs + Backoff.WithJitterMs(_backoff.Next()));
             return Report(exception as KvException ?? new KvException(KvError.Unreachable, exception.Message));
         }
     }

@@ -1,3 +1,4 @@
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
@@ -16,7 +17,7 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
     private const int LongestPauseMs = 200;
 
     // A queue does not drain within the shortest pauses, and each refusal costs the node CPU time.
-    private const int SkippedPausesUnderOverload = 3;
+    private const int FirstPauseUnderOverloadMs = 32;
 
     // An attempt that has no time left turns what was definitely not applied into something unknown.
     private const int ShortestAttemptMs = 50;
@@ -25,7 +26,7 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
     private const int ShortestAttemptUnderOverloadMs = 2_000;
 
     private long? _reservedMs;
-    private int _pauses;
+    private Backoff _backoff = new(TimeSpan.FromMilliseconds(FirstPauseMs), TimeSpan.FromMilliseconds(LongestPauseMs));
     private int _opinions;
 
     public int Attempts { get; private set; }
@@ -76,8 +77,8 @@ internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
     /// <summary>Returns the next pause of an exponential backoff with jitter.</summary>
     public int NextPauseMs(bool isOverloaded)
     {
-        if (isOverloaded) _pauses = Math.Max(_pauses, SkippedPausesUnderOverload);
-        var pauseMs = Math.Min(LongestPauseMs, FirstPauseMs << Math.Min(_pauses++, 8));
-        return Random.Shared.Next(pauseMs / 2, pauseMs + 1);
+        var pause = _backoff.Next();
+        while (isOverloaded && pause.TotalMilliseconds < FirstPauseUnderOverloadMs) pause = _backoff.Next();
+        return Backoff.WithJitterMs(pause);
     }
 }

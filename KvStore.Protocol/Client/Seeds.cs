@@ -27,7 +27,7 @@ internal static class Seeds
             }
 
             left.RemoveAll(place => !failures[place].WasClosedEarly);
-            var pauseMs = left.Select(place => seeds[place].BackOffMs + 1).DefaultIfEmpty().Max();
+            var pauseMs = left.Select(place => seeds[place].BackoffMs + 1).DefaultIfEmpty().Max();
             var isRefused = failures.Any(failure => failure is { Code: not KvError.Unreachable, Retryable: false });
             if (left.Count == 0 || isRefused || pauseMs >= deadline.RemainingMs) throw Combine([.. failures]);
             await Task.Delay((int)pauseMs, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -9,7 +9,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Fallback;
 
-/// <summary>The content of a fallback file. docs/reference/command-line.md has the format.</summary>
+/// <summary>The content of a fallback file. docs/reference/storage-format.md has the format.</summary>
 /// <param name="Origin">See <see cref="OriginOf"/>.</param>
 /// <param name="Records">The keys and stored values of each prefix.</param>
 internal sealed record FallbackCopy(UInt128 Origin, DateTimeOffset SavedAt, ScanRecord[][] Records)

@@ -36,7 +36,7 @@ internal readonly record struct Acceptance(UInt128 ClusterId, UInt128 Salt, UInt
 }
 
 /// <summary>
-/// The content of FILE.state, whose format is in docs/reference/command-line.md. It is written before FILE, and marks
+/// The content of FILE.state, whose format is in docs/reference/storage-format.md. It is written before FILE, and marks
 /// both the next content and the previous one, so that a crash between the two writes loses no mark.
 /// </summary>
 internal sealed record FallbackState(CopyMark Next, CopyMark Previous, Acceptance Accepted)

@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Fallback;
 
-/// <summary>What the nodes say to a client that names its cluster. A later one outweighs an earlier one.</summary>
+/// <summary>The nodes' answer to a client that names its cluster. A later value takes precedence.</summary>
 internal enum ClusterAnswer
 {
     None,

@@ -13,5 +13,9 @@ internal struct Backoff(TimeSpan first, TimeSpan longest)
         return pause;
     }
 
+    /// <summary>Returns between half and all of a pause, so that clients which fail together retry apart.</summary>
+    public static int WithJitterMs(TimeSpan pause) =>
+        Random.Shared.Next((int)pause.TotalMilliseconds / 2, (int)pause.TotalMilliseconds + 1);
+
     public void Reset() => _next = null;
 }

@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>
-/// The folders of KvStore.Protocol form no cycle. A public type keeps its released namespace in any folder, so this
+/// The layers of KvStore.Protocol form no cycle. A public type keeps its released namespace in any folder, so this
 /// test follows the names of types, and not the imports.
 /// </summary>
 internal sealed partial class ProtocolFolderTests

@@ -1,4 +1,4 @@
-# Alerts for Prometheus, tested by alerts-test.yml. docs/operations.md says how to use them.
+# Alerts for Prometheus, tested by alerts-test.yml. docs/how-to/monitor.md says how to use them.
 # Each cluster is a job of its own whose name begins with kvd.
 groups:
   - name: kvd

@@ -25,7 +25,7 @@ namespace KvStore.Daemon.Membership.Joining;
 /// Only then do the others get the file, from the seed or from each other. So a crash before that write binds no node, and one after it cannot lead to a
 /// second cluster.
 /// </para>
-/// <para>A node joins a running cluster in the same way. A member then adds it by a topology change (<see cref="JoinAdmission"/>).</para>
+/// <para>A node joins a running cluster in the same way. A member then adds it by a topology change (<see cref="JoinResponder"/>).</para>
 /// <para>With cluster.members, a <see cref="StaticBootstrap"/> does all this without a command. A `join` takes precedence over it.</para>
 /// </remarks>
 internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platform, KvdConfig config, ILogger log) : IDisposable

@@ -46,7 +46,7 @@ internal sealed class NodeLifecycle : IDisposable
     private readonly MembershipFiles _directory;
     private readonly OldWalHandoff _oldWals;
     private readonly SplitBrain _splitBrain;
-    private readonly CloneAdmission _clone;
+    private readonly CloneCheck _clone;
     private volatile Status _status = new(LifecycleState.Unjoined);
     private Rejoin? _rejoin;
     private KvNode? _begun;
@@ -58,7 +58,7 @@ internal sealed class NodeLifecycle : IDisposable
     {
         (_name, _platform, _runner, _log) = (config.NodeName, platform, runner, log);
         _directory = new MembershipFiles(config, options, platform, log);
-        _clone = new CloneAdmission(this, platform, config.DataDirectory, _directory.Origin, log);
+        _clone = new CloneCheck(this, platform, config.DataDirectory, _directory.Origin, log);
         _oldWals = new OldWalHandoff(platform, config.DataDirectory, log, DeleteOldFiles);
         _splitBrain = new SplitBrain(platform, log);
         if (Cluster is not null) _status = new Status(LifecycleState.Member);

@@ -1,6 +1,5 @@
 using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
-using KvStore.Protocol.Links;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -52,15 +51,6 @@ public sealed class ProbeScheduleTests
             schedule.OnAnswered();
             return true;
         }
-    }
-
-    [Test]
-    public void A_backoff_doubles_up_to_its_limit_until_it_is_reset()
-    {
-        var backoff = new Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5));
-        Enumerable.Range(0, 5).Select(_ => backoff.Next().Seconds).ToList().ShouldBe([1, 2, 4, 5, 5]);
-        backoff.Reset();
-        backoff.Next().ShouldBe(TimeSpan.FromSeconds(1));
     }
 
     private static List<int> RoundsWithProbes(ProbeSchedule schedule, ClusterMember[] unreached, int rounds) =>

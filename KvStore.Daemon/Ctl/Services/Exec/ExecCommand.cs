@@ -44,7 +44,7 @@ internal sealed class ExecCommand : CtlCommand
 
     public override string Details =>
         "The key {shop}/env/PORT becomes the variable PORT. kvctl then replaces itself with CMD, so no shell sees the values. "
-        + "CMD does not start if a key is no variable name, or a reserved one such as LD_PRELOAD.";
+        + "CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD.";
 
     public override bool IsService => true;
 

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>
 /// Decides which values a command runs with and when, and which are saved as good. It has no I/O, and gets the time
-/// handed in. <see cref="ValueState"/> has the transitions, and docs/reference/command-line.md the rules.
+/// handed in. <see cref="ValueState"/> has the transitions, and docs/reference/fallback-file.md the rules.
 /// </summary>
 /// <param name="trial">How long the command must run before its values are proven.</param>
 /// <param name="jitter">All hosts restart together, and should not repeat that after a failure.</param>

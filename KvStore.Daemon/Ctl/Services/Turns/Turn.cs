@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 /// <param name="trial">How long a healthy holder keeps the turn.</param>
 internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random jitter)
 {
-    /// <summary>All waiters see a free turn at once. The first put then spares most others theirs.</summary>
+    /// <summary>All waiters see a free turn at once. With jitter, most see the first put, and send none.</summary>
     private const int LongestJitterMs = 500;
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
@@ -71,7 +71,7 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <returns>Whether the program may stop now, and a strong write to send.</returns>
     public (bool MayStop, WriteOperation? Write) Step(TurnNeed need, TimeSpan now)
     {
-        // Seeing its own record allows no stop: an operator may have deleted it, and another process taken the turn.
+        // Only an acknowledged put allows a stop. The watch may be stale, and another process may have the turn.
         var mayStop = IsGranted && need == TurnNeed.Take;
         IsGranted = false;
         _need = mayStop ? TurnNeed.Keep : need;

@@ -19,7 +19,7 @@ internal readonly record struct AnnouncedStart(ClusterMember Member, ulong Boot,
 
 /// <summary>Decides which starts of other members this node accepts, and sends a refused peer the reason.</summary>
 /// <param name="cluster">Returns the current cluster file.</param>
-internal sealed class PeerAdmission(
+internal sealed class StartCheck(
     IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, MemberClient members, ILogger log)
 {
     private readonly Lock _gate = new();

@@ -13,15 +13,15 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Peers;
 
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class PeerAdmissionTests
+public sealed class StartCheckTests
 {
     private static readonly ClusterMember s_peer = SimCluster.Member(1);
 
     private readonly List<TaskCompletionSource<HelloAck>> _probes = [];
     private readonly Node _node = new();
-    private readonly PeerAdmission _admission;
+    private readonly StartCheck _check;
 
-    public PeerAdmissionTests()
+    public StartCheckTests()
     {
         var topology = Topology.Form(1, 16, [s_peer, SimCluster.Member(2), SimCluster.Member(3)]);
         var cluster = new ClusterFile(topology, new byte[ClusterFile.SecretBytes]);
@@ -30,7 +30,7 @@ public sealed class PeerAdmissionTests
             _probes.Add(new TaskCompletionSource<HelloAck>());
             return _probes[^1].Task;
         });
-        _admission = new(_node, new NodeIdentity(2000, 1), () => cluster, transport.Client, NullLogger.Instance);
+        _check = new(_node, new NodeIdentity(2000, 1), () => cluster, transport.Client, NullLogger.Instance);
     }
 
     [Test]
@@ -76,7 +76,7 @@ public sealed class PeerAdmissionTests
 
     private static HelloAck AckOf(ulong boot) => new() { Incarnation = s_peer.Incarnation, BootId = boot };
 
-    private Task<(KvError Reason, string Message)?> DialAsync(ulong boot) => _admission.RefusalOfAsync(
+    private Task<(KvError Reason, string Message)?> DialAsync(ulong boot) => _check.RefusalOfAsync(
         new AnnouncedStart(s_peer, boot, default, FeatureLevel.Newest.Number, IsAtItsAddress: false),
         CancellationToken.None);
 

@@ -16,7 +16,8 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// Keeps a node on a cloned directory away from the other members, until all of them or an operator admit it (<see cref="CloneVerdict"/>). The clone may be
 /// old, and the only member that knows this may be down. Meanwhile the node runs without peer connections, like one that is cut off.
 /// </summary>
-internal sealed class CloneAdmission(NodeLifecycle lifecycle, IPlatform platform, string directory, OriginFile found, ILogger log) : IDisposable
+internal sealed class CloneCheck(
+    NodeLifecycle lifecycle, IPlatform platform, string directory, OriginFile found, ILogger log) : IDisposable
 {
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250);
 

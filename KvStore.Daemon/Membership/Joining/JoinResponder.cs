@@ -12,7 +12,8 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Membership.Joining;
 
 /// <summary>The other side of a <see cref="JoinClient"/>: a seed node or a member prints invitations, and answers the applications.</summary>
-internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bootstrap, string name, IPlatform platform, ILogger log)
+internal sealed class JoinResponder(
+    NodeLifecycle lifecycle, BootstrapAndJoin bootstrap, string name, IPlatform platform, ILogger log)
 {
     /// <summary>The time for another member to probe the new node.</summary>
     private static readonly TimeSpan s_relayTimeout = TimeSpan.FromSeconds(3);
