@@ -15,7 +15,8 @@ namespace KvStore.Daemon.Peers;
 /// <param name="Recovered">The last LSN that the start found in its WAL.</param>
 /// <param name="FeatureLevel">The highest feature level that the peer's release supports.</param>
 /// <param name="IsAtItsAddress">Whether this node has dialled the peer at its address in the topology.</param>
-internal readonly record struct AnnouncedStart(ClusterMember Member, ulong Boot, Lsn Recovered, byte FeatureLevel, bool IsAtItsAddress);
+internal readonly record struct AnnouncedStart(
+    ClusterMember Member, ulong Boot, Lsn Recovered, byte FeatureLevel, bool IsAtItsAddress);
 
 /// <summary>Decides which starts of other members this node accepts, and sends a refused peer the reason.</summary>
 /// <param name="cluster">Returns the current cluster file.</param>
@@ -30,7 +31,9 @@ internal sealed class StartCheck(
     public static string TooOld(string name, FeatureLevel needed) =>
         $"{name} runs an older release than this cluster allows: install kvd {needed.Release} or newer there";
 
-    /// <summary>Admits an authenticated peer. Returns false after refusing the peer and closing its connection.</summary>
+    /// <summary>
+    /// Admits an authenticated peer. Returns false after refusing the peer and closing its connection.
+    /// </summary>
     public async Task<bool> TryAdmitAsync(FrameConnection connection, AnnouncedStart start, CancellationToken stop)
     {
         if (await RefusalOfAsync(start, stop) is not var (reason, message)) return true;
@@ -46,8 +49,10 @@ internal sealed class StartCheck(
     /// <summary>Returns null if the start is admitted.</summary>
     public async Task<(KvError Reason, string Message)?> RefusalOfAsync(AnnouncedStart start, CancellationToken stop)
     {
-        if (start.FeatureLevel < cluster().Topology.Level.Number) return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
-        if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot) && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
+        if (start.FeatureLevel < cluster().Topology.Level.Number)
+            return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
+        if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot)
+            && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
         return node.RefusalOf(start.Member.Id, start.Boot, start.Recovered) is { } lost ? (KvError.Forgot, lost) : null;
     }
 
@@ -72,7 +77,8 @@ internal sealed class StartCheck(
     /// A cloned directory has all the secrets of the original. Only the address tells the two apart. Without an answer
     /// there, the peer is neither admitted nor reported as a clone, because its host may only be busy.
     /// </summary>
-    private async Task<(KvError Reason, string Message)?> ProbeAddressAsync(AnnouncedStart start, CancellationToken stop)
+    private async Task<(KvError Reason, string Message)?> ProbeAddressAsync(
+        AnnouncedStart start, CancellationToken stop)
     {
         var member = start.Member;
         try

@@ -11,7 +11,10 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Membership.Joining;
 
-/// <summary>The other side of a <see cref="JoinClient"/>: a seed node or a member prints invitations, and answers the applications.</summary>
+/// <summary>
+/// The other side of a <see cref="JoinClient"/>: a seed node or a member prints invitations, and answers the
+/// applications.
+/// </summary>
 internal sealed class JoinResponder(
     NodeLifecycle lifecycle, BootstrapAndJoin bootstrap, string name, IPlatform platform, ILogger log)
 {
@@ -30,7 +33,8 @@ internal sealed class JoinResponder(
             {
                 IsMember = true,
                 Size = (ushort)topology.Members.Length,
-                Nodes = [.. topology.Members.Select(member => new InitMember(member.Id.Value, member.Name, member.Address))],
+                Nodes = [.. topology.Members
+                    .Select(member => new InitMember(member.Id.Value, member.Name, member.Address))],
                 Operation = topology.Operations.LastOrDefault(operation => operation.Brings == lifecycle.Self.Value),
             };
         }
@@ -52,21 +56,33 @@ internal sealed class JoinResponder(
     public async Task<InitReply> InviteAsync(InviteRequest request)
     {
         if (lifecycle.Cluster is not { Topology: var topology } cluster)
-            throw new KvException(KvError.NotInitialized, "this node is not a member of a cluster, so it cannot invite others");
+            throw new KvException(
+                KvError.NotInitialized, "this node is not a member of a cluster, so it cannot invite others");
         if (Change.DepartureOf(topology, request.Replaced) is { } done) return Describe() with { Operation = done };
         var names = string.Join(", ", topology.Members.Select(member => member.Name));
-        var replaced = request.Replaced.Length == 0 ? null : topology.Members.FirstOrDefault(member => member.Name == request.Replaced)
-            ?? throw new KvException(KvError.NotFound, $"no member is called {request.Replaced}. There are {names}");
+        var replaced = request.Replaced.Length == 0
+            ? null
+            : topology.Members.FirstOrDefault(member => member.Name == request.Replaced)
+                ?? throw new KvException(
+                    KvError.NotFound, $"no member is called {request.Replaced}. There are {names}");
         if (topology.Find(lifecycle.Self) is not { } self || !HostPort.TryParse(self.Address, out var address))
             throw Invalid($"the cluster does not know an address of {name}");
 
         // A join changes the topology, which needs a majority.
         await platform.WaitUntilAsync(() => lifecycle.Node is not { CanChangeMembers: false }, s_majorityTimeout);
         if (lifecycle.Node is { CanChangeMembers: false, Health.Sentence: var sentence })
-            throw new KvException(KvError.NoQuorum, $"no node can join now: {sentence}") { Advice = "'kvctl cluster status' says what to do first" };
-        log.LogInformation("issued an invitation for a new node{Instead}", replaced is null ? "" : $", to replace {replaced.Name}");
+            throw new KvException(KvError.NoQuorum, $"no node can join now: {sentence}")
+            {
+                Advice = "'kvctl cluster status' says what to do first",
+            };
+        log.LogInformation(
+            "issued an invitation for a new node{Instead}", replaced is null ? "" : $", to replace {replaced.Name}");
         var proof = Invitation.ProofOf(cluster.Secret.Span, platform.WallTime(), replaced?.Id ?? default);
-        return Describe() with { Invitation = $"{new Invitation(address, cluster.Credentials?.Cluster, proof)}", Operation = null };
+        return Describe() with
+        {
+            Invitation = $"{new Invitation(address, cluster.Credentials?.Cluster, proof)}",
+            Operation = null,
+        };
     }
 
     /// <summary>Answers a node that wants to join, or a member that asks for the cluster file.</summary>
@@ -84,30 +100,40 @@ internal sealed class JoinResponder(
         var known = cluster?.Topology.Members.FirstOrDefault(member => member.Incarnation == application.Incarnation);
         var isKnown = cluster is null ? seed!.Barrier!.Has(application.Incarnation) : known is not null;
 
-        // A bootstrap may take longer than the invitation lasts. But a member that has taken part has the cluster file, and makes its own proofs.
-        var mayBeLate = isKnown && (cluster is null || (cluster.Topology.Version == Topology.FirstVersion && lifecycle.Node?.HasMet(known!.Id) == false));
+        // A bootstrap may take longer than the invitation lasts. But a member that has taken part has the cluster file,
+        // and makes its own proofs.
+        var mayBeLate = isKnown && (cluster is null
+            || (cluster.Topology.Version == Topology.FirstVersion && lifecycle.Node?.HasMet(known!.Id) == false));
         if (!mayBeLate && Invitation.EndOf(application.Proof.Span) is var end && end <= platform.WallTime())
         {
             var command = CommandFor(cluster, application);
-            throw new KvException(KvError.Unauthorized, $"the invitation ended at {end:u}: for a new one, type 'sudo kvctl cluster {command}' on {name}");
+            throw new KvException(
+                KvError.Unauthorized,
+                $"the invitation ended at {end:u}: for a new one, type 'sudo kvctl cluster {command}' on {name}");
         }
 
         if (!isKnown && application is { Reached.Count: 0, Members.Count: 0 })
             log.LogInformation("{Name} at {Address} asks to join the cluster", application.Name, application.Address);
         if (cluster is null) return seed!.Barrier!.Admit(application, platform.Clock.BootTimeNs / 1_000_000);
         if (known is null)
-            return await AddAsync(lifecycle.Node ?? throw new KvException(KvError.Starting, $"{name} is starting"), cluster.Topology, application);
+            return await AddAsync(
+                lifecycle.Node ?? throw new KvException(KvError.Starting, $"{name} is starting"),
+                cluster.Topology, application);
         await RelocateAsync(known, application.Address);
         return new JoinAnswer { ClusterFile = lifecycle.Cluster!.Encode() };
     }
 
     /// <summary>Returns the command that prints an invitation like the one in the application.</summary>
     private static string CommandFor(ClusterFile? cluster, JoinApplication application) => cluster is null ? "init"
-        : cluster.Topology.Find(Invitation.ReplacedIn(application.Proof.Span)) is { } replaced ? $"replace {replaced.Name}" : "invite";
+        : cluster.Topology.Find(Invitation.ReplacedIn(application.Proof.Span)) is { } replaced
+            ? $"replace {replaced.Name}"
+            : "invite";
 
     private static KvException Invalid(string message) => new(KvError.InvalidRequest, message);
 
-    /// <param name="known">The cluster's secrets, oldest first. Null if this node is neither a member nor a seed.</param>
+    /// <param name="known">
+    /// The cluster's secrets, oldest first. Null if this node is neither a member nor a seed.
+    /// </param>
     private void RequireGenuine(JoinApplication application, ImmutableArray<ReadOnlyMemory<byte>>? known)
     {
         if (application.Incarnation == lifecycle.Identity.Incarnation)
@@ -117,18 +143,22 @@ internal sealed class JoinResponder(
         }
 
         if (!HostPort.TryParse(application.Address, out _)) throw Invalid($"'{application.Address}' is not HOST:PORT");
-        if (known is not { } secrets) throw new KvException(KvError.NotInitialized, $"{name} is not a member of a cluster, and is not bootstrapping one");
+        if (known is not { } secrets)
+            throw new KvException(
+                KvError.NotInitialized, $"{name} is not a member of a cluster, and is not bootstrapping one");
         if (!Invitation.IsGenuine(application.Proof, secrets))
-            throw new KvException(KvError.Unauthorized, "the invitation is one for another cluster, or was not copied exactly");
+            throw new KvException(
+                KvError.Unauthorized, "the invitation is one for another cluster, or was not copied exactly");
 
-        // The answer holds the newest secret, and a node that knows only the old one may be the reason for the rotation.
+        // The answer holds the newest secret, and a node that knows only the old one may be the reason for the
+        // rotation.
         if (secrets.Length > 1 && !Invitation.IsGenuine(application.Proof.Span, secrets[^1].Span))
             throw new KvException(KvError.Unavailable, "the cluster is changing its key: ask again in a moment");
     }
 
     /// <summary>
-    /// Adds a member to a running cluster, as soon as it and the live members reach each other. The new node applies to one member, which relays the
-    /// application so that each member probes the new node itself.
+    /// Adds a member to a running cluster, as soon as it and the live members reach each other. The new node applies to
+    /// one member, which relays the application so that each member probes the new node itself.
     /// </summary>
     private async Task<JoinAnswer> AddAsync(KvNode node, Topology topology, JoinApplication application)
     {
@@ -136,21 +166,33 @@ internal sealed class JoinResponder(
         var applicant = new BootstrapCandidate(application.Incarnation, application.Name, application.Address);
         var members = topology.Members.Where(member => node.IsAlive(member.Id))
             .Select(member => new BootstrapCandidate(member.Incarnation, member.Name, member.Address)).ToList();
-        var answer = new JoinAnswer { Size = members.Count + 1, Arrived = [.. members, applicant], BlockedReason = application.BlockedReason };
+        var answer = new JoinAnswer
+        {
+            Size = members.Count + 1,
+            Arrived = [.. members, applicant],
+            BlockedReason = application.BlockedReason,
+        };
         var hello = MemberClient.HelloOf(lifecycle.Identity);
-        var reason = await client.BlockedReasonAsync(topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);
+        var reason = await client.BlockedReasonAsync(
+            topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);
         if (reason.Length > 0) return answer with { BlockedReason = reason };
 
         // The replacement policy would refuse it, too, but the node would not learn that it needs a new incarnation.
         if (application.Members.Count > 0 && topology.CancelledJoins.Contains(application.Incarnation))
             throw new KvException(Change.JoinCancelled, Change.CancellationOf(application.Name));
-        var predecessor = application.Members.Count == 0 ? null : await ReplacementPolicy.PredecessorOfAsync(application, topology, async address =>
-            await client.BlockedReasonAsync(name, hello, applicant with { Address = address }, needed: null, CancellationToken.None) == "");
+        var predecessor = application.Members.Count == 0
+            ? null
+            : await ReplacementPolicy.PredecessorOfAsync(application, topology, async address =>
+                await client.BlockedReasonAsync(
+                    name, hello, applicant with { Address = address }, needed: null, CancellationToken.None) == "");
         if (members.Exists(member => !application.Reached.Contains(member.Incarnation))) return answer;
         var relayed = application with { Reached = [self], BlockedReason = "", Members = [] };
         var answers = await Task.WhenAll(members.Where(member => member.Incarnation != self).Select(member =>
-            client.ApplyAsync(member.Address, hello, relayed, client.Timeouts.Scale(s_relayTimeout), lifecycle.Cluster!.Credentials, CancellationToken.None)));
-        if (Array.Find(answers, other => other.BlockedReason.Length > 0) is { } blocked) return answer with { BlockedReason = blocked.BlockedReason };
+            client.ApplyAsync(
+                member.Address, hello, relayed, client.Timeouts.Scale(s_relayTimeout),
+                lifecycle.Cluster!.Credentials, CancellationToken.None)));
+        if (Array.Find(answers, other => other.BlockedReason.Length > 0) is { } blocked)
+            return answer with { BlockedReason = blocked.BlockedReason };
 
         var joining = new NewMember(predecessor?.Name ?? application.Name, application.Address, application.Incarnation)
         {
@@ -164,23 +206,30 @@ internal sealed class JoinResponder(
 
         // Below level 6, the retry of a cancelled join gives the node a new id. It must not get the removed one.
         if (added.Operation is { Brings: not 0 and var id })
-            await platform.WaitUntilAsync(() => !HasEarlierId(application.Incarnation, id), AwaitedChange.ArrivesWithin);
+            await platform.WaitUntilAsync(
+                () => !HasEarlierId(application.Incarnation, id), AwaitedChange.ArrivesWithin);
         return answer;
     }
 
     private bool HasEarlierId(ulong incarnation, ushort id) =>
         lifecycle.Cluster!.Topology.Members.Any(member => member.Incarnation == incarnation && member.Id.Value < id);
 
-    /// <summary>Gives a member a new address, if it answers there and no other process answers as this member at the old one.</summary>
+    /// <summary>
+    /// Gives a member a new address, if it answers there and no other process answers as this member at the old one.
+    /// </summary>
     private async Task RelocateAsync(ClusterMember member, string address)
     {
         if (member.Address == address || lifecycle.Node is not { } node) return;
         var boot = await BootAtAsync(address) ?? throw Invalid($"{name} does not reach it at {address}");
-        if (await BootAtAsync(member.Address) is { } known && known != boot) throw Invalid(DuplicateNodeCheck.Explain(member));
-        await AwaitedChange.MakeAsync(node.Coordinator, new ChangeRequest.Relocate(member.Name, address), platform.Clock);
-        await platform.WaitUntilAsync(() => lifecycle.Cluster!.Topology.Find(member.Id)?.Address == address, AwaitedChange.ArrivesWithin);
+        if (await BootAtAsync(member.Address) is { } known && known != boot)
+            throw Invalid(DuplicateNodeCheck.Explain(member));
+        await AwaitedChange.MakeAsync(
+            node.Coordinator, new ChangeRequest.Relocate(member.Name, address), platform.Clock);
+        await platform.WaitUntilAsync(
+            () => lifecycle.Cluster!.Topology.Find(member.Id)?.Address == address, AwaitedChange.ArrivesWithin);
 
         Task<ulong?> BootAtAsync(string at) =>
-            platform.Members.BootAtAsync(at, member.Incarnation, lifecycle.Cluster!, lifecycle.Identity, CancellationToken.None);
+            platform.Members.BootAtAsync(
+                at, member.Incarnation, lifecycle.Cluster!, lifecycle.Identity, CancellationToken.None);
     }
 }

@@ -13,8 +13,9 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// Keeps a node on a cloned directory away from the other members, until all of them or an operator admit it (<see cref="CloneVerdict"/>). The clone may be
-/// old, and the only member that knows this may be down. Meanwhile the node runs without peer connections, like one that is cut off.
+/// Keeps a node on a cloned directory away from the other members, until all of them or an operator admit it
+/// (<see cref="CloneVerdict"/>). The clone may be old, and the only member that knows this may be down. Meanwhile the
+/// node runs without peer connections, like one that is cut off.
 /// </summary>
 internal sealed class CloneCheck(
     NodeLifecycle lifecycle, IPlatform platform, string directory, OriginFile found, ILogger log) : IDisposable
@@ -29,8 +30,9 @@ internal sealed class CloneCheck(
     public bool IsPending => _origin.Unadmitted == lifecycle.Identity.Incarnation;
 
     /// <summary>
-    /// Holds back a node that has just opened its store, if it has to wait. Call this before <see cref="NodeLifecycle.Node"/> returns the node. Otherwise an
-    /// admission could write the origin file at the same time, and other clones could take the node for an admitted one.
+    /// Holds back a node that has just opened its store, if it has to wait. Call this before
+    /// <see cref="NodeLifecycle.Node"/> returns the node. Otherwise an admission could write the origin file at the
+    /// same time, and other clones could take the node for an admitted one.
     /// </summary>
     /// <exception cref="DiskException">The directory cannot be written.</exception>
     public void Hold(KvNode node)
@@ -81,7 +83,9 @@ internal sealed class CloneCheck(
                 node.Coordinator.AwaitAdmission(reason);
             }
 
-            if (reason != told) log.LogWarning("this node runs on a cloned directory, and waits to be admitted. {Advice}", OldCopy.Admit(reason));
+            if (reason != told)
+                log.LogWarning(
+                    "this node runs on a cloned directory, and waits to be admitted. {Advice}", OldCopy.Admit(reason));
             if (reason != told) backoff.Reset();
             told = reason;
             await platform.DelayAsync(backoff.Next(), stop);
@@ -94,7 +98,8 @@ internal sealed class CloneCheck(
     {
         var (cluster, recovered) = (lifecycle.Cluster!, _origin.Recovered!.Value);
         var self = cluster.Topology.Find(node.Self)!;
-        var answers = await Task.WhenAll(cluster.Topology.Members.Where(member => member != self).Select(member => ReportOfAsync(member, cluster, stop)));
+        var answers = await Task.WhenAll(cluster.Topology.Members
+            .Where(member => member != self).Select(member => ReportOfAsync(member, cluster, stop)));
         stop.ThrowIfCancellationRequested();
         var reports = answers.OfType<StatusReply>().ToList();
         var verdict = CloneVerdict.Of(cluster.Topology, self.Id, recovered, reports);
@@ -121,11 +126,14 @@ internal sealed class CloneCheck(
     }
 
     /// <summary>Members may have come, gone or moved. This node has no peer connection that would tell it.</summary>
-    private async Task<bool> TryAdoptNewerAsync(ClusterFile cluster, ClusterMember self, List<StatusReply> reports, CancellationToken stop)
+    private async Task<bool> TryAdoptNewerAsync(
+        ClusterFile cluster, ClusterMember self, List<StatusReply> reports, CancellationToken stop)
     {
-        var informed = reports.Find(report => report.ClusterId == cluster.Topology.ClusterId && report.TopologyVersion > cluster.Topology.Version);
+        var informed = reports.Find(report =>
+            report.ClusterId == cluster.Topology.ClusterId && report.TopologyVersion > cluster.Topology.Version);
         if (informed is null || cluster.Topology.Find(new NodeId(informed.Node)) is not { } member) return false;
-        if (await platform.Members.ClusterFileAsync(member, self, cluster, platform.WallTime(), stop) is { } newer) lifecycle.Adopt(newer.Topology);
+        if (await platform.Members.ClusterFileAsync(member, self, cluster, platform.WallTime(), stop) is { } newer)
+            lifecycle.Adopt(newer.Topology);
         return true;
     }
 
@@ -133,7 +141,8 @@ internal sealed class CloneCheck(
     {
         try
         {
-            return await platform.Members.StatusAsync(member.Address, platform.Members.Timeouts.Handshake, cluster, stop);
+            return await platform.Members.StatusAsync(
+                member.Address, platform.Members.Timeouts.Handshake, cluster, stop);
         }
         catch (KvException)
         {

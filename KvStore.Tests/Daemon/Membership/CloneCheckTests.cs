@@ -18,7 +18,10 @@ public sealed class CloneCheckTests
     [TearDown]
     public void DeleteDirectory() => Directory.Delete(_directory, recursive: true);
 
-    /// <summary>The local socket is open before the store. An admission that wrote the same temporary file as the start would make the start fail.</summary>
+    /// <summary>
+    /// The local socket is open before the store. An admission that wrote the same temporary file as the start would
+    /// make the start fail.
+    /// </summary>
     [Test]
     public void An_operator_cannot_admit_a_clone_while_its_start_writes_the_origin_file()
     {
