@@ -200,9 +200,16 @@ internal sealed class SnapshotCommandTests
     {
         var refused = 0;
         await using var node = Empty();
-        node.On(FrameType.Hello, _ => Interlocked.Increment(ref refused) <= 12
-            ? ScriptedReply.Close
-            : ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12 }.Encode));
+        var ack = new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12 };
+        var stopping = ErrorReply.Refusal(KvError.ShuttingDown, "the node stops", isWrite: false);
+
+        // One connect repeats up to nine closed handshakes, depending on its jitter. Each refusal fails a connect.
+        node.On(FrameType.Hello, _ => Interlocked.Increment(ref refused) switch
+        {
+            <= 9 => ScriptedReply.Close,
+            <= 12 => ScriptedReply.Of(FrameType.Error, stopping.Encode),
+            _ => ScriptedReply.Of(FrameType.HelloAck, ack.Encode),
+        });
         var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Error.ShouldContain("retrying");
