@@ -99,6 +99,7 @@ internal sealed class Listener : IDisposable
             if (socket.RemoteEndPoint is IPEndPoint given && FrameConnection.PlainAddressOf(given) is var remote
                 && (_handshakes.TryShed(remote) || !_handshakes.MayConnect(remote)))
             {
+                socket.Send(BusyNodeException.Signal);
                 socket.Dispose();
                 return;
             }

@@ -6,6 +6,12 @@ namespace KvStore.Protocol.Client;
 internal static class Seeds
 {
     /// <summary>
+    /// The attempts at an endpoint that closes without a byte. It is probably a proxy without a backend. But an evicted
+    /// handshake gets no byte either, and a proxy can lose it.
+    /// </summary>
+    private const int SilentAttempts = 4;
+
+    /// <summary>
     /// Tries the endpoints in their order, until one answers. A busy node closes handshakes, so such an endpoint is
     /// tried again until the timeout.
     /// </summary>
@@ -13,7 +19,8 @@ internal static class Seeds
     public static async Task ReachAnyAsync(IReadOnlyList<NodeChannel> seeds, TimeSpan timeout, CancellationToken cancellation)
     {
         var (failures, deadline) = (new KvException[seeds.Count], Deadline.After(timeout));
-        for (List<int> left = [.. Enumerable.Range(0, seeds.Count)]; ;)
+        var (left, busy) = (Enumerable.Range(0, seeds.Count).ToList(), new HashSet<int>());
+        for (var attempt = 1; ; attempt++)
         {
             foreach (var place in left)
             {
@@ -26,7 +33,9 @@ internal static class Seeds
                     ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once");
             }
 
-            left.RemoveAll(place => !failures[place].WasClosedEarly);
+            busy.UnionWith(left.Where(place => failures[place].IsNodeBusy));
+            left.RemoveAll(place =>
+                !failures[place].WasClosedEarly || (attempt >= SilentAttempts && !busy.Contains(place)));
             var pauseMs = left.Select(place => seeds[place].BackoffMs + 1).DefaultIfEmpty().Max();
             var isRefused = failures.Any(failure => failure is { Code: not KvError.Unreachable, Retryable: false });
             if (left.Count == 0 || isRefused || pauseMs >= deadline.RemainingMs) throw Combine([.. failures]);

@@ -65,20 +65,21 @@ public static class Dialler
         ExceptionDispatchInfo? failedHandshake = null;
         while (true)
         {
-            var isConnected = false;
+            ILink? connected = null;
             try
             {
                 var (link, remote) = await HappyEyeballs.ConnectAsync(
                     addresses, async (to, lost) => (await call.StepAsync(limit => call.Connect(to, limit), lost).ConfigureAwait(false)).Link, cancellation)
                     .ConfigureAwait(false);
-                isConnected = addresses.Remove(remote);
+                connected = addresses.Remove(remote) ? link : null;
                 var secured = await SecureAsync(link, call, cancellation).ConfigureAwait(false);
                 return await ExchangeHelloAsync(new FrameConnection(secured, remote), call, cancellation).ConfigureAwait(false);
             }
             catch (Exception failure) when (!cancellation.IsCancellationRequested && failure is not KvException { Code: not KvError.ProtocolViolation })
             {
-                failedHandshake ??= ExceptionDispatchInfo.Capture(failure);
-                if (!isConnected || addresses.Count == 0) failedHandshake.Throw();
+                var isBusy = IsClose(failure) && connected is { HasReceived: true };
+                failedHandshake ??= ExceptionDispatchInfo.Capture(isBusy ? new BusyNodeException(failure) : failure);
+                if (connected is null || addresses.Count == 0) failedHandshake.Throw();
             }
         }
     }
@@ -158,14 +159,23 @@ public static class Dialler
                 + "with ECDSA P-256. A client without TLS 1.3, as on macOS, Windows 10 and Windows Server 2019, "
                 + "needs a node newer than 0.2.0 with tls.min_version = 1.2",
         },
+        BusyNodeException => new KvException(KvError.Unreachable, $"{address}: {exception.Message}")
+        {
+            Retryable = true,
+            WasClosedEarly = true,
+            IsNodeBusy = true,
+            Advice = "try again, or with a longer timeout. If this lasts, check the CPU load on the node's host",
+        },
         _ => new KvException(KvError.Unreachable, $"{address}: {ReasonOf(exception, timeout)}")
         {
             // A firewall refuses with the same error, and that may pass.
             Retryable = !(exception is SocketException { SocketErrorCode: SocketError.AccessDenied } && NodeAddress.IsPath(address)),
-            WasClosedEarly = !NodeAddress.IsPath(address)
-                && exception is IOException or SocketException { SocketErrorCode: SocketError.ConnectionReset },
+            WasClosedEarly = !NodeAddress.IsPath(address) && IsClose(exception),
         },
     };
+
+    private static bool IsClose(Exception exception) =>
+        exception is IOException or SocketException { SocketErrorCode: SocketError.ConnectionReset };
 
     private static string ReasonOf(Exception exception, TimeSpan timeout) => exception switch
     {

@@ -19,6 +19,9 @@ public interface ILink : IDisposable
     /// <summary>How often a read has left the socket empty. Only the links of a node count that.</summary>
     internal int EmptyReads => 0;
 
+    /// <summary>Whether a byte has arrived, even if a reset hides it. Only a client's socket tells.</summary>
+    internal bool HasReceived => false;
+
     /// <summary>Sends everything, one call at a time. False if the socket takes nothing any more.</summary>
     /// <param name="bytes">Must stay as they are until the call has ended.</param>
     ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes);

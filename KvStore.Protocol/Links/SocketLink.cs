@@ -23,6 +23,8 @@ public sealed class SocketLink(Socket socket) : ILink
 
     public bool TakesTurns => false;
 
+    bool ILink.HasReceived => _connection.BytesRead > 0;
+
     public async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes)
     {
         var result = await _connection.Output.WriteAsync(bytes).ConfigureAwait(false);

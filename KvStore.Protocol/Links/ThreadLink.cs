@@ -33,6 +33,8 @@ internal sealed class ThreadLink : ILink
 
     public bool TakesTurns => false;
 
+    public bool HasReceived { get; private set; }
+
     public static Task ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation) => OwnThreads.RunBlocking(() =>
     {
         try
@@ -92,6 +94,7 @@ internal sealed class ThreadLink : ILink
                 var bytes = _socket.Receive(writer.GetSpan(), SocketFlags.None, out var error);
                 if (error == SocketError.WouldBlock) continue;
                 if (bytes == 0) break;
+                HasReceived = true;
                 writer.Advance(bytes);
                 lock (OwnThreads.Turn)
                 {

@@ -45,6 +45,9 @@ public sealed class KvException : Exception
     /// <summary>Whether the server has accepted the connection, and closed it within the handshake.</summary>
     internal bool WasClosedEarly { get; init; }
 
+    /// <summary>Whether the server has sent a byte before that close, which shows that a node is there.</summary>
+    internal bool IsNodeBusy { get; init; }
+
     /// <summary>The replicas that were needed and did not take part.</summary>
     public IReadOnlyList<MissingNode> Missing { get; init; } = [];
 

@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -12,33 +13,38 @@ internal sealed class BusyNodeTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 
-    [Test]
-    public async Task A_handshake_that_the_node_closes_is_repeated()
+    [TestCase(3, false)]
+    [TestCase(5, true)]
+    public async Task A_handshake_that_the_node_closes_is_repeated(int closes, bool signalsOnce)
     {
         var (nodes, closed) = (StubNode.Cluster(3, 16, (_, _) => { }), 0);
         nodes[0].AnswersHandshake = connection =>
         {
-            if (closed == 3) return true;
+            if (closed == closes) return true;
             closed++;
-            connection.Close();
-            return false;
+            return Close(connection, signalsOnce && closed == 2);
         };
         await using (var client = await KvClient.ConnectAsync(OptionsOf(nodes[0], s_patience)))
-            (client.HasOpenConnection, closed).ShouldBe((true, 3));
+            (client.HasOpenConnection, closed).ShouldBe((true, closes));
         await ClientOutcomeTests.Stop(nodes);
     }
 
     [Test]
-    public async Task Connecting_ends_at_its_timeout_or_at_once_if_nothing_listens([Values] bool listens)
+    public async Task Connecting_to_a_busy_node_ends_at_the_timeout()
     {
         await using var node = new StubNode(1, _ => { });
-        node.AnswersHandshake = connection =>
-        {
-            connection.Close();
-            return false;
-        };
-        if (!listens) node.Kill();
-        var connecting = KvClient.ConnectAsync(OptionsOf(node, TimeSpan.FromSeconds(listens ? 0.5 : 3_600)));
+        node.AnswersHandshake = connection => Close(connection, signals: true);
+        var connecting = KvClient.ConnectAsync(OptionsOf(node, TimeSpan.FromSeconds(0.5)));
+        (await Should.ThrowAsync<KvException>(connecting.WaitAsync(s_patience))).Code.ShouldBe(KvError.Unreachable);
+    }
+
+    [Test]
+    public async Task Connecting_does_not_wait_for_the_timeout_where_no_node_is([Values] bool hasProxy)
+    {
+        await using var node = new StubNode(1, _ => { });
+        node.AnswersHandshake = connection => Close(connection, signals: false);
+        if (!hasProxy) node.Kill();
+        var connecting = KvClient.ConnectAsync(OptionsOf(node, TimeSpan.FromHours(1)));
         (await Should.ThrowAsync<KvException>(connecting.WaitAsync(s_patience))).Code.ShouldBe(KvError.Unreachable);
     }
 
@@ -83,6 +89,13 @@ internal sealed class BusyNodeTests
         }
 
         await ClientOutcomeTests.Stop(nodes);
+    }
+
+    private static bool Close(StubConnection connection, bool signals)
+    {
+        if (signals) connection.SendRaw(BusyNodeException.Signal);
+        connection.Close();
+        return false;
     }
 
     private static KvClientOptions OptionsOf(StubNode node, TimeSpan timeout) =>
