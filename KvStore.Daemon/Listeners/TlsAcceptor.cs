@@ -55,7 +55,7 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         {
             queuedNs ??= limits.Handshakes.Clock.BootTimeNs;
             if (turns == 0) limits.Handshakes.OnQueued(counted);
-            await pool.TurnAsync(remote, isMember, isClosed, hasBegun: turns > 0);
+            await pool.TurnAsync(host, isMember, isClosed, hasBegun: turns > 0);
             if (turns++ == 0) limits.Handshakes.OnServed(counted);
         }
     }

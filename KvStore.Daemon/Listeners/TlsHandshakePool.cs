@@ -1,4 +1,3 @@
-using System.Net;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 
@@ -17,11 +16,12 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads, bool i
     public static int DefaultThreads => Math.Clamp(Environment.ProcessorCount / 2, 1, 8);
 
     /// <summary>Completes on one of the threads, where the caller runs until its next await. Cancelled if the connection is closed by then.</summary>
+    /// <param name="host">From <see cref="MemberHosts.CallerAt"/>.</param>
     /// <param name="isMember">The members' hosts get a third of all turns, however many other hosts call.</param>
     /// <param name="hasBegun">The later steps of a handshake do not wait behind the first steps of others.</param>
-    public async Task TurnAsync(IPEndPoint? remote, bool isMember, Func<bool> isClosed, bool hasBegun = false)
+    public async Task TurnAsync(ulong host, bool isMember, Func<bool> isClosed, bool hasBegun = false)
     {
-        var isOpen = await _pool.SwitchTo(isMember ? 1UL : hasBegun ? 2UL : 0UL, ClientAddress.Of(remote).Host);
+        var isOpen = await _pool.SwitchTo(isMember ? 1UL : hasBegun ? 2UL : 0UL, host);
         if (!isOpen || isClosed()) throw new OperationCanceledException();
     }
 

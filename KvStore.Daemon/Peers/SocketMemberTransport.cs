@@ -11,7 +11,7 @@ internal sealed class SocketMemberTransport : IMemberTransport
 {
     public async Task<HelloAck> ProbeAsync(string address, Hello hello, TimeSpan timeout, Credentials? credentials, CancellationToken stop)
     {
-        var (connection, ack) = await Dialler.DialAsync(address, hello, timeout, stop, credentials: credentials);
+        var (connection, ack) = await DialAsync(address, hello, timeout, credentials, stop);
         connection.Dispose();
         return ack;
     }
@@ -19,7 +19,7 @@ internal sealed class SocketMemberTransport : IMemberTransport
     public async Task<byte[]> RequestAsync(
         string address, Hello hello, FrameType type, ReadOnlyMemory<byte> body, TimeSpan timeout, Credentials? credentials, CancellationToken stop)
     {
-        var (connection, _) = await Dialler.DialAsync(address, hello, timeout, stop, credentials: credentials);
+        var (connection, _) = await DialAsync(address, hello, timeout, credentials, stop);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var end = limit.Token.Register(connection.Dispose);
         limit.CancelAfter(timeout);
@@ -51,4 +51,8 @@ internal sealed class SocketMemberTransport : IMemberTransport
         if (refusal is not null) throw new KvException(refusal, Outcome.None);
         return answer ?? throw new KvException(KvError.ConnectionLost, $"{address} gave no answer");
     }
+
+    private static Task<(FrameConnection Connection, HelloAck Ack)> DialAsync(
+        string address, Hello hello, TimeSpan timeout, Credentials? credentials, CancellationToken stop) =>
+        Dialler.DialAsync(address, hello, timeout, stop, Dialler.ConnectAsPeerAsync, credentials);
 }

@@ -124,12 +124,23 @@ public static class Dialler
         return (LinkOf(await ConnectAsync(socket, to, hasOwnThreads, cancellation).ConfigureAwait(false), hasOwnThreads), (IPEndPoint)to);
     }
 
+    /// <summary>Connects a node to another one, for a single request.</summary>
+    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsPeerAsync(
+        EndPoint to, CancellationToken cancellation)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        await ConnectAsync(socket, to, hasOwnThreads: false, cancellation, isPeer: true).ConfigureAwait(false);
+        return (new SocketLink(socket), (IPEndPoint)to);
+    }
+
     private static ILink LinkOf(Socket socket, bool hasOwnThreads) => hasOwnThreads ? new ThreadLink(socket) : new SocketLink(socket);
 
-    private static async Task<Socket> ConnectAsync(Socket socket, EndPoint to, bool hasOwnThreads, CancellationToken cancellation)
+    private static async Task<Socket> ConnectAsync(
+        Socket socket, EndPoint to, bool hasOwnThreads, CancellationToken cancellation, bool isPeer = false)
     {
         try
         {
+            if (isPeer) PeerPort.Bind(socket);
             if (hasOwnThreads) await ThreadLink.ConnectAsync(socket, to, cancellation).ConfigureAwait(false);
             else await socket.ConnectAsync(to, cancellation).ConfigureAwait(false);
             return socket;

@@ -61,6 +61,7 @@ public sealed class LoopLink : ILink, IWorkItem
         LoopLink? link = null;
         try
         {
+            PeerPort.Bind(socket);
             Begin(socket, remote);
             link = new LoopLink(loop, socket);
             await using var givingUp = cancellation.Register(link.Dispose).ConfigureAwait(false);

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using KvStore.Core.Io;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Links;
 using KvStore.Tests.Simulation;
@@ -44,7 +45,7 @@ public sealed class TlsHandshakePoolTests
     public void Nothing_is_computed_for_a_connection_that_was_closed_while_it_waited()
     {
         var isClosed = false;
-        var turn = _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Loopback, 1), isMember: false, () => isClosed);
+        var turn = _handshakeThreads.TurnAsync(host: 1, isMember: false, () => isClosed);
         isClosed = true;
         RunUntil(turn);
         turn.IsCanceled.ShouldBeTrue();
@@ -83,7 +84,7 @@ public sealed class TlsHandshakePoolTests
     }
 
     private Task TurnOf(string host, bool isMember) =>
-        _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Parse(host), 50_000), isMember, () => false);
+        _handshakeThreads.TurnAsync(ClientAddress.Of(IPEndPoint.Parse(host)).Host, isMember, () => false);
 
     private void RunUntil(Task turn)
     {
