@@ -70,6 +70,9 @@ internal static unsafe partial class Native
     [LibraryImport(LibC, EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags, uint mode);
 
+    [LibraryImport(LibC, EntryPoint = "malloc_trim")]
+    public static partial int TrimMalloc(nuint keptBytes);
+
     [LibraryImport(LibC, EntryPoint = "close", SetLastError = true)]
     public static partial int Close(nint descriptor);
 

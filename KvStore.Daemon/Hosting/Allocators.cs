@@ -61,7 +61,7 @@ internal sealed partial class Allocators : IDisposable
             var mode = compacts ? GCCollectionMode.Aggressive : GCCollectionMode.Forced;
             GC.Collect(GC.MaxGeneration, mode, blocking: compacts, compacting: compacts);
             collections++;
-            _ = TrimMalloc(0);
+            _ = Native.TrimMalloc(0);
         }
 
         _collections = collections;
@@ -69,7 +69,4 @@ internal sealed partial class Allocators : IDisposable
 
     [LibraryImport("libc.so.6", EntryPoint = "mallopt")]
     private static partial int SetMallocOption(int option, int value);
-
-    [LibraryImport("libc.so.6", EntryPoint = "malloc_trim")]
-    private static partial int TrimMalloc(nuint keptBytes);
 }

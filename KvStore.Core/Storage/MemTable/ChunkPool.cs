@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Runtime.InteropServices;
+using KvStore.Core.Io;
 
 namespace KvStore.Core.Storage.MemTable;
 
@@ -15,6 +16,7 @@ internal sealed unsafe class ChunkPool(long keepBytes, bool poison) : IDisposabl
     public const int LargestChunk = 256 << 10;
 
     private const int Classes = 7;
+    private const long MinReleasedBytes = 1 << 20;
     private const byte Poison = 0xDB;
 
     private readonly Lock _lock = new();
@@ -72,7 +74,12 @@ internal sealed unsafe class ChunkPool(long keepBytes, bool poison) : IDisposabl
     /// <param name="flushedBytes">The size of the memtables that a flush has just released.</param>
     public void OnFlushed(long flushedBytes)
     {
-        if (flushedBytes + UsedBytes < keepBytes / 2) Trim();
+        if (flushedBytes + UsedBytes >= keepBytes / 2) return;
+        var freedBytes = FreeBytes;
+        Trim();
+
+        // Long-lived blocks lie between the chunks, so malloc would not release their pages by itself.
+        if (freedBytes >= MinReleasedBytes) _ = Native.TrimMalloc(0);
     }
 
     /// <summary>Gives the free chunks back. Chunks in use are freed when they are returned.</summary>
