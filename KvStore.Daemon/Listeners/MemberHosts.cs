@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Sockets;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Links;
 
@@ -10,14 +12,13 @@ namespace KvStore.Daemon.Listeners;
 /// </summary>
 internal sealed class MemberHosts
 {
-    private readonly Dictionary<IPAddress, ulong> _hosts = [];
+    private readonly ConcurrentDictionary<IPAddress, ulong> _hosts = [];
 
-    /// <param name="addresses">The members' addresses. Names are not resolved.</param>
-    public MemberHosts(IEnumerable<string> addresses)
-    {
-        foreach (var (index, address) in addresses.Index())
-            if (IPEndPoint.TryParse(address, out var at)) _hosts.TryAdd(at.Address, ulong.MaxValue - (ulong)index);
-    }
+    /// <param name="addresses">The members' addresses. A name counts as soon as it is resolved.</param>
+    public MemberHosts(IEnumerable<string> addresses, DnsCache? dns = null) => Resolved = Task.WhenAll(
+        addresses.Select((address, index) => AddAsync(address, ulong.MaxValue - (ulong)index, dns ?? DnsCache.Shared)));
+
+    public Task Resolved { get; }
 
     /// <param name="remote">Null for the local socket.</param>
     public (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote)
@@ -25,5 +26,18 @@ internal sealed class MemberHosts
         if (remote is null) return default;
         var isMember = _hosts.TryGetValue(remote.Address, out var host);
         return (PeerPort.Separate(isMember ? host : ClientAddress.Of(remote).Host, remote.Port), isMember);
+    }
+
+    private async Task AddAsync(string address, ulong host, DnsCache dns)
+    {
+        if (!HostPort.TryParse(address, out var at)) return;
+        try
+        {
+            foreach (var resolved in await dns.ResolveAsync(at.Host, default)) _hosts.TryAdd(resolved, host);
+        }
+        catch (SocketException)
+        {
+            // The member counts like any other host. Its link reports the failed lookup.
+        }
     }
 }
