@@ -54,6 +54,13 @@ internal sealed class ChannelPool : IDisposable
         _localSockets = local;
     }
 
+    /// <summary>Ends the backoff of all channels, unless one has a connection.</summary>
+    public void EndBackoffIfDisconnected()
+    {
+        if (HasOpenConnection) return;
+        foreach (var (_, channel) in _channels) channel.EndBackoff();
+    }
+
     public void Dispose()
     {
         _timer.Dispose();

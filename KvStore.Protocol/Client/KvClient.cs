@@ -353,6 +353,9 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
         _router.Table is { } table ? table.LeaderOf(KeyPartition.Of(EtcdKeys.Prefix, table.Topology.PartitionCount)) : default,
         new OtherRequest(FrameType.History, poll.Encode, isRepeatable: true), HistoryReply.Decode, new Deadline(DeadlineOf(default).TickMs + poll.WaitMs));
 
+    /// <inheritdoc cref="ChannelPool.EndBackoffIfDisconnected"/>
+    internal void EndBackoffIfDisconnected() => _channels.EndBackoffIfDisconnected();
+
     internal ValueTask<HistoryReply> HistoryAsync(HistoryRequest request, CancellationToken cancellation) => AskAsync(
         PrimaryOf(EtcdKeys.Prefix), new OtherRequest(FrameType.History, request.Encode, isRepeatable: true), HistoryReply.Decode, default, cancellation);
 

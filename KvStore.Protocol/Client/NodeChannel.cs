@@ -134,6 +134,9 @@ internal sealed class NodeChannel : IDisposable
         return true;
     }
 
+    /// <summary>Lets the next request dial at once.</summary>
+    public void EndBackoff() => Volatile.Write(ref _notBeforeMs, 0);
+
     /// <summary>Prefers other nodes for a while, because this one answers but is in no cluster.</summary>
     public void PassBy() => Volatile.Write(ref _passedByUntilMs, Deadline.NowMs + LongestBackoffMs);
 

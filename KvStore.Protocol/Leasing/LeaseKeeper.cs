@@ -113,6 +113,8 @@ internal sealed class LeaseKeeper : IHeldLease
             _timer.Change(TimeSpan.FromMilliseconds(Math.Clamp(nextMs - nowMs, 1, LongestSleepMs)), Timeout.InfiniteTimeSpan);
         }
 
+        // A full backoff could use up the rest of a lock's time, although a node is back.
+        if (_isLock && Volatile.Read(ref _unanswered) > 0) _client.EndBackoffIfDisconnected();
         if (isDue) _ = OwnThreads.Start(() => RenewAsync(nowMs));
     }
 

@@ -30,6 +30,28 @@ internal sealed class BusyNodeTests
     }
 
     [Test]
+    public async Task A_backoff_ends_early_only_if_no_other_node_is_connected([Values] bool isConnected)
+    {
+        var nodes = StubNode.Cluster(3, 16, (_, _) => { });
+        nodes[0].AnswersHandshake = connection => Close(connection, signals: true);
+        using (var pool = new ChannelPool(OptionsOf(nodes[0], s_patience) with { ConnectTimeout = s_patience }))
+        {
+            var busy = pool.Get(nodes[0].Address);
+            while (busy.BackoffMs < 2_500)
+            {
+                busy.EndBackoff();
+                await busy.ConnectAsync(Deadline.After(s_patience), default);
+                if (isConnected) await pool.Get(nodes[1].Address).ConnectAsync(Deadline.After(s_patience), default);
+            }
+
+            pool.EndBackoffIfDisconnected();
+            busy.IsUsable.ShouldBe(!isConnected);
+        }
+
+        await ClientOutcomeTests.Stop(nodes);
+    }
+
+    [Test]
     public async Task Connecting_to_a_busy_node_ends_at_the_timeout()
     {
         await using var node = new StubNode(1, _ => { });
