@@ -257,6 +257,9 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>The number of partitions that this node leads.</summary>
     public int PrimaryCount => _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
 
+    /// <summary>Whether each local replica knows its primary.</summary>
+    internal bool KnowsPrimaries => _replicaMap.All.All(held => held.Status.Read().Leader != default);
+
     /// <summary>The number of local replicas that are halted at a corrupt record or need a newer release.</summary>
     public int HaltedCount => _replicaMap.All.Count(held => held.Status.Halt is not null);
 
@@ -290,6 +293,9 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     /// <summary>Publishes whether this node waits for its step in a rolling restart.</summary>
     public void AwaitRestart(bool isWaiting) => _context.AwaitsRestart = isWaiting;
+
+    /// <inheritdoc cref="NodeContext.DefersFailback"/>
+    internal void DeferFailback(bool defers) => _context.DefersFailback = defers;
 
     /// <summary>By how much this node's wall clock is ahead of the cluster's time, in ms.</summary>
     public int SkewMs => _heartbeats.SkewMs;
@@ -436,6 +442,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         new CacheTrimmer(_context).Register(_services);
         new SpaceReclaimer(_context, _replicaMap).Register(_services);
         new WalBudget(_context, _wal).Register(_services);
+        FlushAfterReplay.Register(_services, _storage, WalReport.RecordsRead);
         _services.Every(NodeServices.SecondNs, () => Counters.Transfers.LogTo(_context.Log));
         _health.Register(_services);
         _groupConfigs.Register(_services);

@@ -43,6 +43,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     /// <summary>For so long after a start, a silent member may only be waiting to redial this node.</summary>
     private const long ReconnectMs = 5_000;
 
+    /// <summary>Returning clients defer failback for at most so long after a start. A flood may never end.</summary>
+    private const long MaxFailbackDelayMs = 120_000;
+
     private readonly KvdConfig _config;
     private readonly ILogger _log;
     private readonly Action<Exception> _fatal;
@@ -263,6 +266,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public bool MayHaveStaleTokens => Node is not { IsTopologyConfirmed: true };
 
+    public bool AwaitsPrimaries => Cluster is not null
+        && (_starting || (Environment.TickCount64 - _readyMs < ReconnectMs && Node is { KnowsPrimaries: false }));
+
     public bool AwaitsTokens => Cluster?.Topology is { } topology
         && (topology.Restore.IsRunning || (_config.Cluster is not null && topology is { Version: Topology.FirstVersion, Tokens.Length: 0 }));
 
@@ -367,7 +373,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         CheckExpiries();
         if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TokenTimeMs);
         Backups.Tick();
-        if (Node is { } node) node.Coordinator.Health.Backup = Backups.Read().Report;
+        if (Node is not { } node) return;
+        node.Coordinator.Health.Backup = Backups.Read().Report;
+        var hasJustStarted = Environment.TickCount64 - _readyMs < MaxFailbackDelayMs;
+        node.DeferFailback(hasJustStarted && _limits is { Handshakes.HasShedLately: true });
     }
 
     private void CheckExpiries()

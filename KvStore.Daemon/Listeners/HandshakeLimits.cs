@@ -13,18 +13,26 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
 {
     public const int MaxPending = PendingHandshakes<IDisposable>.Max;
 
+    /// <summary>A node that awaits its primaries accepts so many clients at once, and then only a trickle.</summary>
+    public const int StartBurst = 64;
+
     private const long ReportEveryMs = 60_000;
+
+    /// <summary>A refused client has tried again by then.</summary>
+    private const long RetryWithinMs = 5_000;
 
     private readonly Lock _gate = new();
     private readonly PendingHandshakes<IDisposable> _pending = new();
     private readonly HandshakeQueue _queue = new();
     private readonly HandshakeRateLimit _tlsRate = new();
+    private readonly HandshakeRateLimit _startRate = new(StartBurst);
     private volatile KnownMembers _members = new(null, new MemberHosts([]));
 
     /// <summary>The connections that this node has closed since its last report.</summary>
     private int _dropped;
 
     private long _reportAtMs;
+    private long _congestedUntilMs;
 
     public int Count
     {
@@ -35,6 +43,9 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     }
 
     public IClock Clock => clock;
+
+    /// <summary>Whether some clients that <see cref="TryShed"/> has refused may still be trying to connect.</summary>
+    public bool HasShedLately => NowMs < Volatile.Read(ref _congestedUntilMs);
 
     private long NowMs => clock.BootTimeNs / 1_000_000;
 
@@ -47,15 +58,19 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         return known.Hosts.CallerAt(remote);
     }
 
-    /// <summary>Whether a new client must be refused, so that those before it finish. It then backs off.</summary>
+    /// <summary>
+    /// Whether a new client must be refused, so that those before it finish, or so that a starting node has the
+    /// processor for its log and its peers. The client then backs off.
+    /// </summary>
     public bool TryShed(IPEndPoint remote)
     {
         var (host, isMember) = CallerAt(remote);
-        lock (_gate)
-        {
-            if (isMember || !_pending.IsCongestedFor(host, NowMs)) return false;
-        }
+        if (isMember) return false;
+        bool isCongested;
+        lock (_gate) isCongested = _pending.IsCongestedFor(host, NowMs);
+        if (!isCongested && (!node.AwaitsPrimaries || _startRate.TryBegin(host: 0, clock.BootTimeNs))) return false;
 
+        Volatile.Write(ref _congestedUntilMs, NowMs + RetryWithinMs);
         NoteDropped(1);
         return true;
     }

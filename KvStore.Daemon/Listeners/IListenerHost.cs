@@ -29,6 +29,12 @@ internal interface IListenerHost
     /// <summary>Whether this node may have missed a change of the tokens. Its refusal of one is not final then.</summary>
     bool MayHaveStaleTokens { get; }
 
+    /// <summary>
+    /// Whether this member has just started, and its partitions lack primaries. It ends a few seconds after the replay
+    /// of the log at the latest.
+    /// </summary>
+    bool AwaitsPrimaries { get; }
+
     /// <summary>0 while the store is closed.</summary>
     ulong TopologyVersion { get; }
 

@@ -332,6 +332,9 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
 
             // The backoff starts again after a long-lived connection, and after a change of the cluster file, which may have brought a new key.
             if (Environment.TickCount64 - started > 5_000 || _cluster != cluster) backoff.Reset();
+
+            // A peer that replays its log may be ready at any moment, and a quorum may need it.
+            if (end is KvException { Code: KvError.Starting }) backoff.Reset();
             try
             {
                 await Task.Delay(backoff.Next(), link.Ended);

@@ -158,6 +158,11 @@ internal sealed class NodeContext
     /// <summary>Whether the executable was replaced and this node waits for its step in the rolling restart.</summary>
     public volatile bool AwaitsRestart;
 
+    /// <summary>
+    /// Whether many clients are reconnecting. A failback would make all watches poll again, which delays renewals.
+    /// </summary>
+    public volatile bool DefersFailback;
+
     /// <summary>How many bytes of entries are in a log of this node but not committed, in all partitions that it leads.</summary>
     public long UncommittedBytes;
 

@@ -84,6 +84,8 @@ internal sealed class StubHost : IListenerHost
 
     public bool AwaitsTokens { get; set; }
 
+    public bool AwaitsPrimaries { get; set; }
+
     public bool MayHaveStaleTokens { get; set; }
 
     public Core.Primitives.NodeId Self => new(1);

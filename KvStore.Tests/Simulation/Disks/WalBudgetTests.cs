@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Gc;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
@@ -29,6 +30,23 @@ internal sealed class WalBudgetTests
         var busy = cluster.DiskOf(1).UsedBytes;
         Write(cluster, seconds: 200, perSecond: 1);
         cluster.DiskOf(1).UsedBytes.ShouldBeLessThan(busy - (8 * MiB));
+    }
+
+    [TestCase(100, false)]
+    [TestCase(FlushAfterReplay.MinRecords, true)]
+    public void A_node_flushes_soon_after_a_long_replay(int writes, bool flushes)
+    {
+        var options = SimCluster.SmallOptions with { MemTableBytes = 64 * MiB, WalRetentionBytes = 256 * MiB };
+        using var cluster = new SimCluster(1, 3, 16, options).Led(3 * Second);
+        for (var i = 0; i < writes; i++)
+            cluster.Await(cluster.Put(1, "k", "v", WriteMode.Strong)).Error.ShouldBeNull();
+        cluster.Crash(3);
+        cluster.Restart(3);
+        cluster.World.RunFor(10 * Second);
+        cluster[3].Storage.WrittenTableBytes.ShouldBe(0);
+
+        cluster.World.RunFor(10 * Second);
+        (cluster[3].Storage.WrittenTableBytes > 0).ShouldBe(flushes);
     }
 
     private static void Write(SimCluster cluster, int seconds, int perSecond)

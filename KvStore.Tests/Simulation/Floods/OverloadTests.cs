@@ -161,6 +161,22 @@ internal sealed class OverloadTests
         cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 20_000 * Ms).ShouldBeTrue();
     }
 
+    [Test]
+    public void Primaries_fail_back_only_after_a_crowd_of_clients_has_reconnected()
+    {
+        using var cluster = WithSyncs(2, 2, 2);
+        cluster.Kill(3);
+        cluster.World.RunFor(3_000 * Ms);
+        cluster.Restart(3);
+        cluster[1].DeferFailback(true);
+        cluster[2].DeferFailback(true);
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 15_000 * Ms).ShouldBeFalse();
+
+        cluster[1].DeferFailback(false);
+        cluster[2].DeferFailback(false);
+        cluster.World.RunUntil(() => cluster[3].PrimaryCount > 0, 2_000 * Ms).ShouldBeTrue();
+    }
+
     /// <summary>If the CPU is the limit, a failback spreads the load.</summary>
     [TestCase(2, true)]
     [TestCase(200, false)]

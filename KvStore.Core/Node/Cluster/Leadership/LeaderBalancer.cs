@@ -72,7 +72,7 @@ internal sealed class LeaderBalancer(
     public void BeginRound(long now)
     {
         _failbacksLeft = 0;
-        if (now < _nextFailbackNs || context.Load.HasDiskBacklog) return;
+        if (now < _nextFailbackNs || context.Load.HasDiskBacklog || context.DefersFailback) return;
         _nextFailbackNs = now + SecondNs;
         _failbacksLeft = FailbacksPerSecond;
     }
