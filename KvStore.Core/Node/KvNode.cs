@@ -29,11 +29,6 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
 
-/// <summary>A node's dependencies on the outside world. A simulation replaces them to run many whole nodes in one process.</summary>
-public sealed record NodeSeams(
-    IFileSystem FileSystem, IClock Clock, IScheduler Scheduler, IPeerTransport Transport, INodeLog Log, INodeObserver Observer, Prng Random,
-    Action<Exception> Fatal);
-
 /// <summary>
 /// One node of a cluster: storage engine, WAL, replicas, heartbeats, background services, and the coordinator for requests. It opens with a data directory and
 /// a topology, and reaches the outside world only through its <see cref="NodeSeams"/>.
