@@ -13,9 +13,6 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
 {
     public const int MaxPending = PendingHandshakes<IDisposable>.Max;
 
-    /// <summary>A node that awaits its primaries accepts so many clients at once, and then only a trickle.</summary>
-    public const int StartBurst = 64;
-
     private const long ReportEveryMs = 60_000;
 
     /// <summary>A refused client has tried again by then.</summary>
@@ -25,7 +22,7 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     private readonly PendingHandshakes<IDisposable> _pending = new();
     private readonly HandshakeQueue _queue = new();
     private readonly HandshakeRateLimit _tlsRate = new();
-    private readonly HandshakeRateLimit _startRate = new(StartBurst);
+    private readonly HandshakeRateLimit _startRate = new(burst: 1);
     private volatile KnownMembers _members = new(null, new MemberHosts([]));
 
     /// <summary>The connections that this node has closed since its last report.</summary>
@@ -59,8 +56,9 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     }
 
     /// <summary>
-    /// Whether a new client must be refused, so that those before it finish, or so that a starting node has the
-    /// processor for its log and its peers. The client then backs off.
+    /// Whether a new client must be refused, so that those before it finish. The client then backs off. After such a
+    /// refusal, a starting node accepts only a trickle, because it needs the processor for its log and its peers.
+    /// It refuses no client earlier, because released clients do not retry their first connection.
     /// </summary>
     public bool TryShed(IPEndPoint remote)
     {
@@ -68,7 +66,8 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         if (isMember) return false;
         bool isCongested;
         lock (_gate) isCongested = _pending.IsCongestedFor(host, NowMs);
-        if (!isCongested && (!node.AwaitsPrimaries || _startRate.TryBegin(host: 0, clock.BootTimeNs))) return false;
+        var isThrottled = HasShedLately && node.AwaitsPrimaries;
+        if (!isCongested && (!isThrottled || _startRate.TryBegin(host: 0, clock.BootTimeNs))) return false;
 
         Volatile.Write(ref _congestedUntilMs, NowMs + RetryWithinMs);
         NoteDropped(1);

@@ -21,8 +21,8 @@ internal sealed class PendingHandshakes<T>
 
     private const long SilentMs = 1_000;
 
-    /// <summary>A client gives up after 2 s. A handshake that has waited longer than this is probably wasted.</summary>
-    private const long LongWaitMs = 500;
+    /// <summary>A client gives up after 2 s. A shorter limit would refuse clients that this node can serve.</summary>
+    private const long LongWaitMs = 1_000;
 
     /// <summary>Fewer handshakes are no congestion, however long they wait.</summary>
     private const int MinCongestion = 32;

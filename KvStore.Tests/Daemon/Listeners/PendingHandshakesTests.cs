@@ -87,9 +87,9 @@ public sealed class PendingHandshakesTests
         static IEnumerable<string> Hundred(string stage) => Enumerable.Repeat(stage, 100);
     }
 
-    [TestCase(255, 500, false)]
+    [TestCase(255, 1_000, false)]
     [TestCase(256, 0, true)]
-    [TestCase(32, 501, true)]
+    [TestCase(32, 1_001, true)]
     [TestCase(31, 4_000, false)]
     public void Many_handshakes_or_a_long_wait_are_a_congestion(int waiting, int nowMs, bool isCongested)
     {
