@@ -56,10 +56,10 @@ internal sealed class KvdCluster : IDisposable
     public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
 
     /// <summary>Waits until <see cref="Primaries.AreBalanced"/>.</summary>
-    public async Task WaitForBalanceAsync()
+    public async Task WaitForBalanceAsync(TimeSpan? within = null)
     {
         await using var client = await KvClient.ConnectAsync(Nodes[0].LocalSocket);
-        await Eventually.HoldsAsync(async () => Primaries.AreBalanced(await client.Admin.TopologyAsync()));
+        await Eventually.HoldsAsync(async () => Primaries.AreBalanced(await client.Admin.TopologyAsync()), within);
     }
 
     /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>

@@ -9,6 +9,9 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
 {
     public IEnumerable<Target> Targets => cluster.Nodes.Select(node => new Target(node));
 
+    /// <summary>How long the primaries may take to return to their preferred nodes; null for the default.</summary>
+    public TimeSpan? BalanceTimeout { get; set; }
+
     private double CpuSeconds => cluster.Nodes.Sum(node => ProcessClock.CpuSeconds(node.Id));
 
     /// <param name="network">Null for loopback and this machine's disk.</param>
@@ -43,7 +46,7 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
     {
         const double intervalSeconds = 0.25, idleShare = 0.1;
         cluster.Done("cluster", "status", "--wait", "90s");
-        if (awaitsBalance) await cluster.WaitForBalanceAsync();
+        if (awaitsBalance) await cluster.WaitForBalanceAsync(BalanceTimeout);
         using var samples = new PeriodicTimer(TimeSpan.FromSeconds(intervalSeconds));
         for (var waited = 0.0; waited < 10; waited += intervalSeconds)
         {
