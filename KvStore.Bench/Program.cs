@@ -43,14 +43,14 @@ internal static class Program
             var invocation = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = TimeSpan.FromSeconds(30) };
             ParseResult parsed = root.Parse(arguments);
             foreach (ParseError problem in parsed.Errors)
-                await Console.Error.WriteLineAsync(problem.Message);
+                Console.Error.WriteLine(problem.Message);
             return parsed.Errors.Count > 0 ? UsageExitCode : await parsed.InvokeAsync(invocation);
         }
         catch (Exception error)
             when (error is ServerStartException or LoadFailedException or KvException or RpcException or RedisException
                 or FileNotFoundException or OperationCanceledException)
         {
-            await Console.Error.WriteLineAsync(error.Message);
+            Console.Error.WriteLine(error.Message);
             return 1;
         }
     }

@@ -24,7 +24,7 @@ internal sealed class Steps
         catch (Exception error) when (error is ServerStartException or LoadFailedException or KvException
             or RpcException or HttpRequestException or IOException or SocketException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync($"{name} failed: {error.Message}");
+            Console.Error.WriteLine($"{name} failed: {error.Message}");
             ExitCode = 1;
         }
     }

@@ -9,7 +9,7 @@ bench() {
     coordination)
       need_peers
       need python3 python3
-      need node nodejs
+      need_node
       if [[ $(id -u) == 0 ]]; then need_emulation_tools; fi
       build_if_older
       ;;
@@ -34,5 +34,5 @@ bench() {
   esac
   packaging/compile.sh build KvStore.Bench -c Release
   unset DOTNET_TieredPGO
-  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Bench/bin/Release/net10.0/KvStore.Bench.dll "$@"
+  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Bench/bin/Release/net11.0/KvStore.Bench.dll "$@"
 }

@@ -6,7 +6,7 @@ namespace KvStore.Tests;
 
 /// <summary>The only real cluster of the short tier, which runs it on the managed build.</summary>
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 internal sealed class SmokeTests
 {
     private const int ConditionFailed = 4;

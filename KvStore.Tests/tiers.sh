@@ -11,7 +11,7 @@ run_group() {
   # Status 8 means that no test matched, which a filter may cause in one of the groups.
   # Without write-xor-execute, the managed programs of the tests start sooner. Native programs do not read the variable.
   DOTNET_EnableWriteXorExecute=0 \
-    dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
+    dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
     --settings "$results.runsettings" --filter "TestCategory!=OldRelease&$filter" "$@" 2>&1 | tee "$results.log"
 }
 
@@ -75,7 +75,7 @@ count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in 
 
 # use_managed_kvd CONFIGURATION: the kvd that is compiled with the tests. It runs slower than a native one.
 use_managed_kvd() {
-  KVD_BINARY=$PWD/KvStore.Daemon/bin/$1/net10.0/kvd
+  KVD_BINARY=$PWD/KvStore.Daemon/bin/$1/net11.0/kvd
   DOTNET_ROOT=$(packaging/dotnet-root.sh)
   export KVD_BINARY DOTNET_ROOT
 }

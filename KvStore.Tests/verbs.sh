@@ -6,19 +6,19 @@ quick() {
   need_sdk
   phase "compiling the tests" packaging/compile.sh build KvStore.Tests
   use_managed_kvd Debug
-  exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
+  exec dotnet KvStore.Tests/bin/Debug/net11.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
 }
 
 simulate() {
   need_sdk
   packaging/compile.sh build KvStore.Tests -c Release
-  exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll simulate "$@"
+  exec dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll simulate "$@"
 }
 
 chaos() {
   build_if_older
   packaging/compile.sh build KvStore.Tests -c Release
-  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll chaos "$@"
+  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll chaos "$@"
 }
 
 # The tests of KvStore.Tests/Fuzzing, for longer: its settings are environment variables.
@@ -36,6 +36,6 @@ fuzz() {
   done
   if [[ $# != 0 ]]; then usage >&2; exit 2; fi
   packaging/compile.sh build KvStore.Tests -c Release
-  exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi \
+  exec dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll --no-ansi \
     --filter FullyQualifiedName~KvStore.Tests.Fuzzing.FuzzTests.A_decoder
 }

@@ -13,7 +13,7 @@ notice="Generated from packaging/clients in kvd's sources. Copy this file into y
 
 # bundle FILE OPTION...
 bundle() {
-  esbuild kvd.mjs --bundle --platform=node --target=node18 --log-level=warning \
+  esbuild kvd.mjs --bundle --platform=node --target=node26 --log-level=warning \
     --banner:js="$(sed '/^$/,$d' kvd.mjs)"$'\n'"// $notice" "${@:2}" > "$output/$1"
 }
 

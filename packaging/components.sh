@@ -17,7 +17,7 @@ kestrel=Microsoft.AspNetCore.App.Runtime
 # NAME VERSION of each package that has code, and of the compiler.
 linked() {
   jq -r --arg compiler "$compiler" '
-    .targets["net10.0"] | to_entries[]
+    .targets["net11.0"] | to_entries[]
     | select(.value.type == "package" and ((.value.runtime // {} | keys | any(endswith(".dll"))) or (.key | startswith("\($compiler)/"))))
     | .key | sub("/"; " ")
   ' "$assets"

@@ -21,12 +21,12 @@ need_sdk() {
   command -v dotnet > /dev/null && dotnet --version > /dev/null 2>&1 && return
   if command -v apt-get > /dev/null; then
     if [[ $(id -u) == 0 ]]; then apt-get update -qq > /dev/null; fi
-    if [[ -n $(apt-cache search --names-only '^dotnet-sdk-10\.0$') ]]; then
-      apt_install dotnet-sdk-10.0
+    if [[ -n $(apt-cache search --names-only '^dotnet-sdk-11\.0$') ]]; then
+      apt_install dotnet-sdk-11.0
       return
     fi
   fi
-  fail "the .NET SDK 10.0 is needed and no package source offers it: https://learn.microsoft.com/dotnet/core/install/linux"
+  fail "the .NET SDK 11.0 is needed and no package source offers it: https://learn.microsoft.com/dotnet/core/install/linux"
 }
 
 # The native compiler links with a C compiler, against the C library's start files.
@@ -61,13 +61,22 @@ need_rpm_tools() {
 # need_python_module MODULE: Debian's package of it, for Debian's Python.
 need_python_module() { /usr/bin/python3 -c "import $1" 2> /dev/null || apt_install --no-install-recommends "python3-$1"; }
 
+# Debian's Node is older than the client needs. That of conda-forge comes with npm.
+need_node() {
+  local version
+  version=$(node --version 2> /dev/null) || version=v0
+  version=${version%%.*}
+  if [[ ${version#v} -ge 26 ]] && command -v npm > /dev/null; then return; fi
+  need_from_conda node '>=26' nodejs
+  PATH=$PWD/out/tools/node/bin:$PATH
+}
+
 # need_from_npm NAME PACKAGE@VERSION...: installs them in out/tools/NAME, and puts their programs first in PATH.
 need_from_npm() {
   local prefix=$PWD/out/tools/$1
   shift
-  need node nodejs
+  need_node
   if [[ $(cat "$prefix/versions" 2> /dev/null) != "$*" ]]; then
-    need npm --no-install-recommends npm
     say "installing with npm: $*"
     npm install --loglevel error --no-audit --no-fund --ignore-scripts --save-exact --prefix "$prefix" "$@" >&2 ||
       fail "npm cannot install $*"
@@ -82,11 +91,11 @@ need_client_bundlers() {
   need_from_npm esbuild esbuild@0.28.2
 }
 
-# The host's tsc may not fit these types. Old versions also show that the clients' types need no newer ones.
+# The host's tsc may not fit these types.
 need_client_linters() {
   need mypy --no-install-recommends mypy
   need flake8 --no-install-recommends flake8
-  need_from_npm typescript typescript@4.8.4 @types/node@18.18.14 undici-types@5.26.5
+  need_from_npm typescript typescript@7.1.2 @types/node@26.6.13
 }
 
 # need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.
@@ -130,7 +139,7 @@ need_slow_test_tools() {
   need_or_skip need_manual_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
-  for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl node:nodejs python3 rclone wget ssh-keygen:openssh-client; do
+  for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl python3 rclone wget ssh-keygen:openssh-client; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
   for tool in hatchling pip fastapi uvicorn gevent; do need_or_skip need_python_module "$tool"; done
@@ -140,7 +149,6 @@ need_slow_test_tools() {
   need_or_skip need adduser adduser
   need_or_skip need ansible-playbook --no-install-recommends ansible-core
   need_or_skip need gunicorn --no-install-recommends gunicorn
-  need_or_skip need npm --no-install-recommends npm
   need_or_skip need lintian --no-install-recommends lintian
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||

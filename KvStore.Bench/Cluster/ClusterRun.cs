@@ -20,7 +20,7 @@ internal sealed class ClusterRun(StoreCatalog stores, TextWriter progress)
         foreach (string name in names)
         {
             await using ServerCluster cluster = stores.Create(name);
-            await progress.WriteLineAsync($"{name}: {cluster.Settings}");
+            progress.WriteLine($"{name}: {cluster.Settings}");
             await cluster.StartAsync(cancellation);
             await RunStoreAsync(cluster, rows, cancellation);
         }
@@ -29,16 +29,16 @@ internal sealed class ClusterRun(StoreCatalog stores, TextWriter progress)
 
     private async Task RunStoreAsync(ServerCluster cluster, List<ReportRow> rows, CancellationToken cancellation)
     {
-        await progress.WriteLineAsync($"{cluster.Name}: idle");
+        progress.WriteLine($"{cluster.Name}: idle");
         rows.AddRange(await IdleScenario.RunAsync(cluster, IdleTime, cancellation));
-        await progress.WriteLineAsync($"{cluster.Name}: tool");
+        progress.WriteLine($"{cluster.Name}: tool");
         rows.AddRange(await ToolScenario.RunAsync(cluster, Keys, cancellation));
-        await progress.WriteLineAsync($"{cluster.Name}: {Keys.Count} records, restart");
+        progress.WriteLine($"{cluster.Name}: {Keys.Count} records, restart");
         rows.AddRange(await new LoadedScenario(cluster, Keys).RunAsync(cancellation));
         // The others' clients here speak to one leader that they found at the start; only kvd's follows a failover.
         if (cluster.Name != "kvd" || Failovers == 0)
             return;
-        await progress.WriteLineAsync($"{cluster.Name}: {Failovers} failovers");
+        progress.WriteLine($"{cluster.Name}: {Failovers} failovers");
         rows.AddRange(await new FailoverScenario(cluster, Keys, Partitions).RunAsync(Failovers, cancellation));
     }
 }

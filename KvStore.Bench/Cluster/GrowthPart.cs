@@ -45,7 +45,7 @@ internal sealed class GrowthPart : IClusterPart
         var all = new List<GrowthFigures>();
         foreach (int records in sizes.Distinct().Order())
         {
-            await Console.Error.WriteLineAsync($"growth: {records} records");
+            Console.Error.WriteLine($"growth: {records} records");
             all.Add(await MeasureAsync(arguments, records, cancellation));
         }
         return

@@ -71,7 +71,7 @@ internal sealed class HistoryPart(CommonOptions common) : IClusterPart
         ];
         string after = string.Create(CultureInfo.InvariantCulture, $"{done:N0} overwrites");
         string line = string.Join(", ", figures.Select(static one => $"{one.What} {TextTable.Number(one.Figure)} {one.Unit}"));
-        await Console.Error.WriteLineAsync($"{after}: {line}");
+        Console.Error.WriteLine($"{after}: {line}");
         return [.. figures.Select(one => new ReportRow($"{after}: {one.What}", one.Figure, null, null, one.Unit, null))];
     }
 }

@@ -96,7 +96,7 @@ internal sealed class KeyHistoryPart(CommonOptions common) : IClusterPart
         while (await Task.WhenAny(load, Task.Delay(TimeSpan.FromSeconds(0.5), cancellation)) != load)
             largest = Math.Max(largest, await MibAsync());
         await load;
-        await Console.Error.WriteLineAsync(
+        Console.Error.WriteLine(
             $"{what}: {clock.Elapsed.TotalSeconds:0} s, tables {cluster.LargestBytesOf("store") >> 20} MiB, RSS {Memory.LargestMegabytes(cluster):0} MB");
         return new ReportRow($"growth of the histories by {times} {what}", largest - before, null, LimitMib, "MiB", Goal.AtMost(1.05));
 

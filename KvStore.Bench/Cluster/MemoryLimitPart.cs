@@ -29,7 +29,7 @@ internal sealed class MemoryLimitPart(CommonOptions common) : IClusterPart
         // Larger values are imported sooner.
         int valueBytes = quick ? 2_000 : GrowthPart.ValueBytes;
         var keys = new KeySpace(limit.RecordsOf(valueBytes), valueBytes);
-        await Console.Error.WriteLineAsync($"memory: {keys.Count} records");
+        Console.Error.WriteLine($"memory: {keys.Count} records");
         await using var cluster = (KvdCluster)common.Catalog(arguments).Create("kvd");
         await cluster.StartAsync(cancellation);
         await BulkImport.RunAsync(cluster, keys, cancellation);

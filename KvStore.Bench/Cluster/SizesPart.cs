@@ -55,7 +55,7 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
 
         async Task MeasureAsync(LoadSeries[] series)
         {
-            await Console.Error.WriteAsync("sizes, round");
+            Console.Error.Write("sizes, round");
             await alternation.MeasureAsync(series, cancellation);
             if (series.SelectMany(static one => one.Rounds).SelectMany(static window => window.Load.Errors.Keys).FirstOrDefault() is { } error)
                 throw new LoadFailedException($"an operation failed, so the costs are not those of a working cluster: {error}");

@@ -58,7 +58,7 @@ internal sealed class MemoryLimitRun(MemoryLimit limit, int valueBytes, long get
     {
         using var cgroup = new MemoryCgroup(name, limit.Bytes);
         using var directory = new DataDirectory(dataParent, name);
-        await Console.Error.WriteLineAsync($"{name}: {_records} records");
+        Console.Error.WriteLine($"{name}: {_records} records");
         Fill(name, directory.Path, cancellation);
         BlockDevice.Uncache(directory.Path);
         string[] program = Path.GetFileName(Environment.ProcessPath) == "dotnet"

@@ -24,7 +24,9 @@ internal sealed class OpenLoop(double perSecond, Func<ValueTask<Answer>> send)
     {
         Task answered = await OwnThread.RunAsync(() => SendUntil(end));
         await end;
-        await await Task.WhenAny(answered, Task.Delay(DeadlineMs));
+        await answered.WaitAsync(TimeSpan.FromMilliseconds(DeadlineMs))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (answered.IsCompleted) await answered;
         lock (_samples)
             return new Samples(_samples, DeadlineMs);
     }

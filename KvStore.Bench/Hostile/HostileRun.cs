@@ -76,9 +76,9 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
             memory = Math.Max(memory, Memory.LargestMegabytes(cluster));
             await stop.CancelAsync();
             await hostile;
-            await progress.WriteLineAsync($"{client.Name}, round {round + 1}: {Describe(mix, alone[^1])} alone; {Describe(mix, beside[^1])} beside it");
+            progress.WriteLine($"{client.Name}, round {round + 1}: {Describe(mix, alone[^1])} alone; {Describe(mix, beside[^1])} beside it");
             if (client.Seen.Length > 0)
-                await progress.WriteLineAsync($"  its connections: {client.Seen}");
+                progress.WriteLine($"  its connections: {client.Seen}");
         }
         double diskMs = client.LargeWritesAhead == 0
             ? 0

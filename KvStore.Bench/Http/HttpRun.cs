@@ -70,7 +70,7 @@ internal sealed class HttpRun(StoreCatalog stores, KeySpace keys, TextWriter pro
             LoadResult result = await wrk.MeasureAsync(Seconds, () => cluster.CpuSeconds, cancellation);
             byStore.TryAdd(cluster.Name, []);
             byStore[cluster.Name].Add(result);
-            await progress.WriteLineAsync(FormattableString.Invariant($"{cluster.Name}, {name}: {result.OperationsPerSecond:N0} a second"));
+            progress.WriteLine(FormattableString.Invariant($"{cluster.Name}, {name}: {result.OperationsPerSecond:N0} a second"));
         }
     }
 

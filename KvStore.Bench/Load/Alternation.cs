@@ -54,13 +54,13 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
         List<TWindow>[] windows = [.. all.Select(static _ => new List<TWindow>())];
         for (int round = 1; round <= rounds; round++)
         {
-            await progress.WriteAsync($" {round}");
+            progress.Write($" {round}");
 
             // The order is reversed in every other round, so that no series always follows the background work of the same other one.
             foreach ((int index, TSeries series) in round % 2 == 1 ? all.Index() : all.Index().Reverse())
                 windows[index].Add(await measure(series, window));
         }
-        await progress.WriteLineAsync();
+        progress.WriteLine();
         return windows;
     }
 

@@ -17,7 +17,7 @@ internal sealed class JoinScenario(KvdCluster cluster, string dataParent, TextWr
     {
         double disk = await Task.Run(() => DiskProbe.WriteRate(dataParent), cancellation);
         double loopback = await Task.Run(LoopbackProbe.Rate, cancellation);
-        await progress.WriteLineAsync(FormattableString.Invariant($"disk {disk:0} MB/s, loopback {loopback:0} MB/s"));
+        progress.WriteLine(FormattableString.Invariant($"disk {disk:0} MB/s, loopback {loopback:0} MB/s"));
 
         ServerProcess[] sources = [.. cluster.Processes];
         ServerProcess? target = null;
@@ -39,7 +39,7 @@ internal sealed class JoinScenario(KvdCluster cluster, string dataParent, TextWr
         int end = samples.FindIndex(sample => sample.Bytes == bytes);
         List<Sample> copying = samples[..(end + 1)];
         double rate = bytes / copying[^1].Seconds / 1e6;
-        await progress.WriteLineAsync(FormattableString.Invariant(
+        progress.WriteLine(FormattableString.Invariant(
             $"{bytes / 1e6:0} MB in {copying[^1].Seconds:0.0} s; the operation ended after {samples[^1].Seconds:0.0} s"));
         return
         [

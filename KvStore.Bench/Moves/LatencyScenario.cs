@@ -24,7 +24,7 @@ internal sealed class LatencyScenario(KvdCluster cluster, KeySpace keys, TextWri
         LoadResult capacity = await ClosedLoop.MeasureAsync(
             target, keys, LoadOperation.StrongPut, CapacityClients, new LoadTiming(TimeSpan.FromSeconds(2), Quiet), () => cluster.CpuSeconds);
         double rate = Share * capacity.OperationsPerSecond;
-        await progress.WriteLineAsync(FormattableString.Invariant($"capacity {capacity.OperationsPerSecond:0} strong puts a second, load {rate:0}"));
+        progress.WriteLine(FormattableString.Invariant($"capacity {capacity.OperationsPerSecond:0} strong puts a second, load {rate:0}"));
 
         var before = new List<PacedResult>();
         var during = new List<PacedResult>();
@@ -33,7 +33,7 @@ internal sealed class LatencyScenario(KvdCluster cluster, KeySpace keys, TextWri
             bool joins = move % 2 == 0;
             before.Add(await LoadAsync(target, rate, Task.Delay(Quiet, cancellation)));
             during.Add(await LoadAsync(target, rate, MoveAsync(joins, cancellation)));
-            await progress.WriteLineAsync($"{Describe(before[^1])} before; {Describe(during[^1])} while a node {(joins ? "joins" : "leaves")}");
+            progress.WriteLine($"{Describe(before[^1])} before; {Describe(during[^1])} while a node {(joins ? "joins" : "leaves")}");
             if (!joins)
                 await cluster.ForgetNewcomerAsync();
         }

@@ -52,9 +52,9 @@ internal static class MovesCommand
     private static async Task FillAsync(KvdCluster cluster, long share, CancellationToken cancellation)
     {
         long bytes = share * (ServerCluster.Servers + 1) / ServerCluster.Servers;
-        await Console.Error.WriteLineAsync($"storing {bytes >> 20} MiB");
+        Console.Error.WriteLine($"storing {bytes >> 20} MiB");
         await BulkFill.RunAsync(cluster, bytes, ValueBytes, cancellation);
-        await Console.Error.WriteLineAsync("waiting until the nodes have sorted it");
+        Console.Error.WriteLine("waiting until the nodes have sorted it");
         await cluster.RestAsync(cancellation);
     }
 }

@@ -48,7 +48,7 @@ internal sealed class PeersRun(PeersOptions options, StoreCatalog stores, TextWr
                     .SelectMany(operation => clusters.Select(cluster => new LoadSeries(cluster, operation, clients)))
                     .Where(static each => PeersGoals.Needs(LoadCell.Of(each))),
             ];
-            await progress.WriteAsync($"{PeersReport.TransportOf(isSecured)}, {clients} client(s), round");
+            progress.Write($"{PeersReport.TransportOf(isSecured)}, {clients} client(s), round");
             TimeSpan window = clients == 1 ? options.Window / 2 : options.Window;
             await new Alternation(options.Keys, options.Rounds, window, progress).MeasureAsync(series, cancellation);
             measured.InsertRange(0, series);

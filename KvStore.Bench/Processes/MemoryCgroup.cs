@@ -29,7 +29,7 @@ internal sealed class MemoryCgroup : IDisposable
         {
             throw new ServerStartException(
                 $"cannot create a memory cgroup: {error.Message}\nWith cgroups of version 2, the benchmark must be alone in a delegated one: "
-                + "systemd-run --scope -p Delegate=yes dotnet KvStore.Bench/bin/Release/net10.0/KvStore.Bench.dll ...");
+                + "systemd-run --scope -p Delegate=yes dotnet KvStore.Bench/bin/Release/net11.0/KvStore.Bench.dll ...");
         }
     }
 

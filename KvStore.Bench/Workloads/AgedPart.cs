@@ -55,7 +55,7 @@ internal sealed class AgedPart(CommonOptions common) : IClusterPart
         {
             (LoadGenerator load, double cpuUs) = await clients.RunAsync(schedule, ErrorOf, cancellation);
             samples.Add((cpuUs, cluster.LargestBytesOf("") / (double)(1 << 20), Memory.LargestMegabytes(cluster), load.Errors.Values.Sum()));
-            await Console.Error.WriteLineAsync($"{one.Workload.Name}, fifth {samples.Count}: CPU {cpuUs:N0} us, disk {samples[^1].DiskMib:N0} MiB, "
+            Console.Error.WriteLine($"{one.Workload.Name}, fifth {samples.Count}: CPU {cpuUs:N0} us, disk {samples[^1].DiskMib:N0} MiB, "
                 + $"RSS {samples[^1].RssMb:N0} MB {string.Join(' ', load.Errors)}");
         }
         string name = one.Workload.Name;

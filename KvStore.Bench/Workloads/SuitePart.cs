@@ -30,7 +30,7 @@ internal sealed partial class SuitePart(string name, Func<int, Suite> suiteOf, C
         foreach (ServerCluster cluster in clusters)
         {
             titles[cluster] = await TitleOfAsync(cluster, cancellation);
-            await Console.Error.WriteLineAsync($"{name}: filling {titles[cluster]}");
+            Console.Error.WriteLine($"{name}: filling {titles[cluster]}");
             await WorkloadClients.RunOnceAsync(cluster, suite.Workloads[0] with { Operation = suite.Fill }, cancellation);
         }
 
@@ -50,7 +50,7 @@ internal sealed partial class SuitePart(string name, Func<int, Suite> suiteOf, C
             ];
             try
             {
-                await Console.Error.WriteAsync($"{workload.Name}, round");
+                Console.Error.Write($"{workload.Name}, round");
                 (int count, TimeSpan window) = (arguments.GetValue(rounds) ?? (quick ? 1 : 5), TimeSpan.FromSeconds(quick ? 0.05 : 0.4));
                 List<double>[] figures = await Alternation.RunAsync(all, static (clients, time) => clients.MeasureAsync(time), count, window, Console.Error);
                 rows.AddRange(RowsOf([.. all.Zip(figures, (clients, us) => new Cell(clients.Workload, clients.Cluster.Name, titles[clients.Cluster], us))]));

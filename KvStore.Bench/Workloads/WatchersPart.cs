@@ -48,7 +48,7 @@ internal sealed class WatchersPart(CommonOptions common) : IClusterPart
             await new KV.KVClient(writer).PutAsync(new PutRequest { Key = Key }, await LogInAsync(cluster, writer, new(cancellationToken: cancellation)));
             string[] failures = [.. (await Task.WhenAll(watches.Select(FailureOfAsync))).OfType<string>()];
             foreach ((string failure, int times) in failures.CountBy(static failure => failure))
-                await Console.Error.WriteLineAsync($"{times} x {failure}");
+                Console.Error.WriteLine($"{times} x {failure}");
             string name = $"{count:N0} watchers, {(cluster.IsSecured ? "secured" : "open")} cluster";
             return
             [

@@ -4,7 +4,7 @@ namespace KvStore.Core.Io;
 
 /// <summary>
 /// The file system of the operating system. This code itself checks the result of every call, because <c>RandomAccess.FlushToDisk</c> and
-/// <c>FileStream.Flush(true)</c> of .NET 10 return normally when fsync fails.
+/// <c>FileStream.Flush(true)</c> ignore some errors of fsync, such as EROFS.
 /// </summary>
 /// <param name="waitForDescriptor">
 /// Called when a writer gets no descriptor (EMFILE, ENFILE). Nothing has changed on the disk then. It waits a moment and returns true to try again, or

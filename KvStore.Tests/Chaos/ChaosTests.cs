@@ -8,7 +8,7 @@ namespace KvStore.Tests.Chaos;
 /// <summary>Short runs of the chaos command; `./build.sh chaos` makes the long ones.</summary>
 [TestFixture]
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 [Slow]
 internal sealed class ChaosTests
 {

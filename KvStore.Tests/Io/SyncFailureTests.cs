@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Io;
 
 /// <summary>
-/// A failing sync must be seen. The BCL's calls return normally then (.NET 10.0.12), so this is never to be replaced by them:
+/// A failing sync must be seen. The BCL's calls ignore some errors, such as EROFS, so they must not replace this:
 /// it is proved here with a kernel that refuses, in a process of its own also by a seccomp filter that answers every sync with EIO.
 /// </summary>
 [TestFixture]

@@ -46,12 +46,12 @@ internal sealed class PackageTests
     public void A_package_has_documentation_a_licence_and_symbols(string id, string assembly)
     {
         using var package = ZipFile.OpenRead(PathOf($"feed/{id}.{Version}.nupkg"));
-        string[] wanted = ["README.md", $"lib/net10.0/{assembly}.dll", $"lib/net10.0/{assembly}.xml"];
+        string[] wanted = ["README.md", $"lib/net11.0/{assembly}.dll", $"lib/net11.0/{assembly}.xml"];
         wanted.ShouldBeSubsetOf(package.Entries.Select(entry => entry.FullName));
         using var manifest = new StreamReader(package.GetEntry($"{id}.nuspec")!.Open());
         manifest.ReadToEnd().ShouldMatch("(?s)>MIT</license>.*<description>[^<]*kvd");
         using var symbols = ZipFile.OpenRead(PathOf($"feed/{id}.{Version}.snupkg"));
-        symbols.GetEntry($"lib/net10.0/{assembly}.pdb").ShouldNotBeNull();
+        symbols.GetEntry($"lib/net11.0/{assembly}.pdb").ShouldNotBeNull();
     }
 
     [Test]
@@ -98,7 +98,7 @@ internal sealed class PackageTests
             <Project Sdk="{sdk}">
               <PropertyGroup>
                 <OutputType>Exe</OutputType>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <Nullable>enable</Nullable>
                 <TreatWarningsAsErrors>true</TreatWarningsAsErrors>

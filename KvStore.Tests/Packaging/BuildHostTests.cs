@@ -22,8 +22,8 @@ internal sealed class BuildHostTests
     }
 
     [TestCase("Darwin", "help", "usage:")]
-    [TestCase("Darwin", "package --client", "SDK 10.0 is needed")]
-    [TestCase("Linux", "build", "SDK 10.0 is needed")]
+    [TestCase("Darwin", "package --client", "SDK 11.0 is needed")]
+    [TestCase("Linux", "build", "SDK 11.0 is needed")]
     public void A_verb_that_can_work_goes_on(string kernel, string verb, string next) =>
         $"{RunOn(kernel, "GNU libc", $"./build.sh {verb}")}".ShouldContain(next);
 

@@ -26,7 +26,7 @@ internal sealed class PrometheusServer : IDisposable
         }
         catch (HttpRequestException starting) when (starting.StatusCode is null or HttpStatusCode.ServiceUnavailable)
         {
-            return JsonDocument.Parse("""{"result":[]}""").RootElement;
+            return JsonElement.Parse("""{"result":[]}""");
         }
     }
 

@@ -67,5 +67,5 @@ qualify() {
   build_if_older
   for part in "${parts[@]}"; do "prepare_$part"; done
   phase "compiling the tests" packaging/compile.sh build KvStore.Tests -c Release
-  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll qualify "${arguments[@]}"
+  KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll qualify "${arguments[@]}"
 }

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Systemd;
 /// <summary>The backup guide and the runbook "Undo a mistake", with the real timer and an S3 server.</summary>
 [TestFixture]
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 [Slow]
 internal sealed class BackupRunbookTests
 {

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Systemd;
 [TestFixture]
 [Parallelizable]
 [Slow]
-[Order(1)]
+[RunsFirst]
 internal sealed class RolloutUnitTests
 {
     private const string Confirmed = @"(shop\.service +host\d +current\n)+.*Confirmed: 3 services";

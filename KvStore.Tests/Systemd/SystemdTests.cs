@@ -15,7 +15,7 @@ namespace KvStore.Tests.Systemd;
 /// </summary>
 [TestFixture]
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 [Slow]
 internal sealed class SystemdTests
 {

@@ -1,4 +1,4 @@
-// A client of kvd's HTTP API, for Node 18 or later. kvd.d.mts has the types, and describes each method.
+// A client of kvd's HTTP API, for Node 26 or later. kvd.d.mts has the types, and describes each method.
 // The guide is docs/how-to/use-python-and-node.md. MIT licence.
 
 export { Client } from "./lib/api.mjs";

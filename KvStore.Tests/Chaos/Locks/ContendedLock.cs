@@ -69,7 +69,7 @@ internal sealed class ContendedLock(int number, ChaosCluster cluster, string dir
         }
 
         await kvctl.WaitForExitAsync(CancellationToken.None);
-        await log.WriteLineAsync($"{journal.Seconds} {Key} on {host.Name}: exit status {kvctl.ExitCode}");
+        log.WriteLine($"{journal.Seconds} {Key} on {host.Name}: exit status {kvctl.ExitCode}");
         if (kvctl.ExitCode != LockLost && copy is not { Fault: HolderFault.Kill } && !stop.IsCancellationRequested)
             journal.Problem("exit-status", $"kvctl lock {Key} on {host.Name} ended with {kvctl.ExitCode}; only a lost lock may end it");
         if (copy is null) return;

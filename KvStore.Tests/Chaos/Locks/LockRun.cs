@@ -44,7 +44,7 @@ internal sealed class LockRun(ChaosCluster cluster, ChaosNemesis nemesis, WatchL
         await probing.CancelAsync();
         await probe;
         if (!stop.IsCancellationRequested) await run.ForceRecoveryAsync();
-        await output.WriteLineAsync($"\n{summary}\n{watches.Summary}\n\n{ChaosReport.Verdict(options, s_checks, journal.Problems)}");
+        output.WriteLine($"\n{summary}\n{watches.Summary}\n\n{ChaosReport.Verdict(options, s_checks, journal.Problems)}");
         return journal.Problems.Count == 0;
     }
 

@@ -215,7 +215,7 @@ public sealed class CommandLineTests
     {
         var run = await CtlRun.OfAsync("schema", name);
         run.Code.ShouldBe(ExitCode.Done);
-        System.Text.Json.JsonDocument.Parse(run.Out).RootElement.GetProperty("$id").GetString().ShouldBe("kvd.write/1");
+        System.Text.Json.JsonElement.Parse(run.Out).GetProperty("$id").GetString().ShouldBe("kvd.write/1");
     }
 
     private static IEnumerable<ToolCommand> Under(ToolCommand command) => command.Subcommands.Cast<ToolCommand>().SelectMany(Under).Prepend(command);

@@ -11,7 +11,7 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
     public string Out => Encoding.UTF8.GetString(OutBytes);
 
     /// <summary>The documents printed, one for each line.</summary>
-    public JsonElement[] Documents => [.. Out.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonDocument.Parse(line).RootElement)];
+    public JsonElement[] Documents => [.. Out.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonElement.Parse(line))];
 
     public JsonElement Document => Documents.Single();
 

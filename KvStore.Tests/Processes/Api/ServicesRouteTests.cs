@@ -96,7 +96,7 @@ internal sealed class ServicesRouteTests
 
     /// <summary>It runs first, because it asks for all services.</summary>
     [Test]
-    [Order(1)]
+    [RunsFirst]
     public async Task A_monitor_sees_a_failed_service_everywhere_but_not_its_keys_and_a_stranger_sees_nothing()
     {
         var monitor = _cluster.OutputOf("token", "create", "nagios", "--role", "monitor").Trim();

@@ -116,7 +116,7 @@ internal sealed class ClientPackageTests
         END
         """).ShouldBe("True False\n");
 
-    /// <summary>Without the flag, a later Node would load the ES module. Jest never does.</summary>
+    /// <summary>Without the flag, Node would load the ES module. Jest never does.</summary>
     [Test]
     public void A_CommonJS_program_compiles_and_runs()
     {
@@ -128,7 +128,7 @@ internal sealed class ClientPackageTests
             """);
         Run($"""
             '{ClientFiles.Tsc}' --strict --module node16 --target es2022 common.cts
-            node $(node -p 'process.features.require_module ? "--no-experimental-require-module" : ""') common.cjs
+            node --no-require-module common.cjs
             """).ShouldBe("Client KvdError KvdRecord version\n");
     }
 

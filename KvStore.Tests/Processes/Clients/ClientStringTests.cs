@@ -62,7 +62,7 @@ internal sealed class ClientStringTests
 
     /// <summary>It runs first, because a key rotation would wait for the tokens of the other tests.</summary>
     [Test]
-    [Order(1)]
+    [RunsFirst]
     public void The_scenarios_pass_through_a_key_rotation_and_a_token_rotation()
     {
         var first = Token("create", "shop");

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Processes.Clients;
 /// <summary>Through each operation, each long-running client either follows the cluster or ends with an error.</summary>
 [Slow]
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
 internal sealed class LongRunningClientTests : IDisposable
 {

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Processes.Lifecycle;
 
 /// <summary>DNS records are missing for over a minute, during which the nodes are idle.</summary>
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 [Slow]
 internal sealed class LateNameTests
 {

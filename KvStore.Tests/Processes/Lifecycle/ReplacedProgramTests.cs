@@ -8,7 +8,7 @@ namespace KvStore.Tests.Processes.Lifecycle;
 [TestFixture]
 [Slow]
 [Parallelizable]
-[Order(1)]
+[RunsFirst]
 internal sealed class ReplacedProgramTests
 {
     /// <summary>No process listens on this socket. But the variable tells a node that systemd will restart it.</summary>

@@ -41,7 +41,7 @@ internal sealed class HistoryCommandTests
     }
 
     [Test]
-    [Order(1)]
+    [RunsFirst]
     public void A_write_from_before_the_history_is_known_only_if_it_was_the_last()
     {
         Run("get", "{etcd}early", "--at", _kept).ShouldBe("2\n");

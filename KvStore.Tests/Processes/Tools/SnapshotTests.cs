@@ -34,7 +34,7 @@ internal sealed class SnapshotTests
 
     /// <summary>Runs first, because the other tests add records to the clusters.</summary>
     [Test]
-    [Order(1)]
+    [RunsFirst]
     public void A_snapshot_brings_everything_into_a_cluster_with_other_partitions()
     {
         var lines = string.Concat(Enumerable.Range(0, Records).Select(Line));

@@ -72,13 +72,18 @@ public sealed class ApplicationClientTests
         await using var client = await ClientOutcomeTests.Connect([node]);
         var token = cancelling.Token;
 
-        var sent = Assert.ThrowsAsync<KvCancelledException>(async () => await client.PutAsync("k", "v", cancellation: token))!;
+        var sent = await Cancelled(async () => await client.PutAsync("k", "v", cancellation: token));
         (sent.Outcome, sent.CancellationToken).ShouldBe((Outcome.Unknown, token));
-        Assert.ThrowsAsync<KvCancelledException>(async () => await client.UpdateAsync("k", _ => "v", cancellation: token))!
+        (await Cancelled(async () => await client.UpdateAsync("k", _ => "v", cancellation: token)))
             .Outcome.ShouldBe(Outcome.NotApplied);
-        Assert.ThrowsAsync<KvCancelledException>(async () => await client.GetStringAsync("k", cancellation: token))!.Outcome.ShouldBe(Outcome.None);
-        Assert.CatchAsync<OperationCanceledException>(async () => await client.GetManyAsync(["k"], cancellation: token));
+        (await Cancelled(async () => await client.GetStringAsync("k", cancellation: token)))
+            .Outcome.ShouldBe(Outcome.None);
+        await Assert.CatchAsync<OperationCanceledException>(
+            async () => await client.GetManyAsync(["k"], cancellation: token));
         (await ClientOutcomeTests.Failure(client.PutAsync("k"u8.ToArray(), default, cancellation: token))).Code.ShouldBe(KvError.Cancelled);
+
+        static async Task<KvCancelledException> Cancelled(Func<Task> call) =>
+            (await Assert.ThrowsAsync<KvCancelledException>(call))!;
     }
 
     [TestCase(KvError.ConditionFailed, Outcome.NotApplied, true)]

@@ -171,7 +171,7 @@ internal sealed class FailureTests
             var crashed = Run(run, ServiceState.Exited, Passed | marks);
             return rollout.Judge(Reply((isLatest ? crashed : Outdated(crashed), 0)), run * 20_000);
         });
-        verdicts.ToList()[^1].FinalFailures.Any().ShouldBe(ends);
+        (verdicts.ToList()[^1].FinalFailures.Count > 0).ShouldBe(ends);
     }
 
     [Test]

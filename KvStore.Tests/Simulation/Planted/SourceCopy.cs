@@ -45,6 +45,6 @@ internal sealed class SourceCopy : IDisposable
         string[] arguments = ["build", "KvStore.Daemon", $"@{SourceFiles.Root}/KvStore.Tests/unchecked.rsp", .. options];
         var compiler = Path.Combine(SourceFiles.Root, "packaging/compile.sh");
         new ProcessRunner(compiler, arguments) { Directory = Directory, Timeout = Timeout.InfiniteTimeSpan }.Output();
-        return Path.Combine(Directory, "KvStore.Daemon/bin/Release/net10.0");
+        return Path.Combine(Directory, "KvStore.Daemon/bin/Release/net11.0");
     }
 }

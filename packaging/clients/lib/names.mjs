@@ -6,12 +6,6 @@ import { platform } from "node:process";
 import { sleep } from "./cancellation.mjs";
 import { HEAD_START_MS } from "./limits.mjs";
 
-/**
- * @typedef {(host: string, options: dns.LookupOptions,
- *   answer: (failure: Error | null, found?: string | dns.LookupAddress[], family?: number) => void) => void} Lookup
- *   The LookupFunction in Node 18's types lacks the option `all`, which Node 20 passes.
- */
-
 /** The addresses of a host. A lookup outlasts the attempt that began it, so that a slow one serves the next. */
 export class Name {
   /** @type {Error | null} */
@@ -45,14 +39,14 @@ export class Name {
 
   /**
    * Returns the option `lookup` of a request. It answers with the last known addresses after `patienceMs`.
-   * @param {number} patienceMs @returns {Lookup}
+   * @param {number} patienceMs @returns {import("node:net").LookupFunction}
    */
   lookupWithin(patienceMs) {
     return async (_, { all }, answer) => {
       const isFresh = performance.now() - this.#foundAt < HEAD_START_MS;
       await (isFresh || sleep(patienceMs, this.lookUp()));
       const [first] = this.addresses;
-      if (!first) answer(this.failure ?? new Error("the name has no address"));
+      if (!first) answer(this.failure ?? new Error("the name has no address"), []);
       else if (all) answer(null, this.addresses);
       else answer(null, first.address, first.family);
     };

@@ -95,13 +95,13 @@ internal sealed class ClusterCut(
     {
         var reading = export.RunAsync(cut.Pins, context.Interrupted);
         var (done, stalled) = (export.Done, Stopwatch.StartNew());
-        while (await Task.WhenAny(reading, Task.Delay(s_keepInterval)) != reading)
+        while (true)
         {
+            await ((Task)reading).WaitAsync(s_keepInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (reading.IsCompleted) return await reading;
             if (export.Done != done) (done, stalled) = (export.Done, Stopwatch.StartNew());
             if (stalled.Elapsed < context.Retry.Limit) await TellAllAsync(cut, CutAction.Keep);
         }
-
-        return await reading;
     }
 
     /// <summary>Ignores failures, because the next read reports a lost export.</summary>

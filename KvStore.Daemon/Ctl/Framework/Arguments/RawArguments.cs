@@ -89,7 +89,7 @@ internal static class RawArguments
             var status = Rune.DecodeFromUtf8(bytes, out var rune, out var consumed);
             if (status == OperationStatus.Done)
             {
-                text.Append(rune.ToString());
+                text.Append(rune);
             }
             else
             {

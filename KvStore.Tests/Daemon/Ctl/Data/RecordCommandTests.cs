@@ -54,7 +54,7 @@ internal sealed class RecordCommandTests
         all.Code.ShouldBe(0, all.Error);
         var lines = all.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var keys = lines.Where(l => l.Contains("\"key\""))
-            .Select(l => JsonDocument.Parse(l).RootElement.GetProperty("key").GetProperty("utf8").GetString()).ToList();
+            .Select(l => JsonElement.Parse(l).GetProperty("key").GetProperty("utf8").GetString()).ToList();
         keys.ShouldBe(Enumerable.Range(0, 25).Select(i => $"scan/{i:d2}"));
         (await kvctl.RunAsync("scan", "scan/", "--quorum", "--limit", "3")).Out.ShouldContain("scan/02");
     }

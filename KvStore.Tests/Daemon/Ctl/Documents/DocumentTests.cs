@@ -314,9 +314,9 @@ public sealed class DocumentTests
     [TestCaseSource(nameof(DocumentNames))]
     public void Documents_fit_the_schema_they_name(string name)
     {
-        var document = JsonDocument.Parse(Print(s_documents[name]())).RootElement;
+        var document = JsonElement.Parse(Print(s_documents[name]()));
         var schemaName = document.GetProperty("schema").GetString()!;
-        var schema = JsonDocument.Parse(Schemas.Find(schemaName)!).RootElement;
+        var schema = JsonElement.Parse(Schemas.Find(schemaName)!);
         JsonSchemaCheck.Errors(schema, document).ShouldBeEmpty();
         schema.GetProperty("$id").GetString().ShouldBe(schemaName);
     }
@@ -324,7 +324,7 @@ public sealed class DocumentTests
     [Test]
     public void Every_schema_has_a_pinned_document()
     {
-        var pinned = GoldenFile.Documents().Select(path => JsonDocument.Parse(File.ReadAllText(path)).RootElement.GetProperty("schema").GetString()!);
+        var pinned = GoldenFile.Documents().Select(path => JsonElement.Parse(File.ReadAllText(path)).GetProperty("schema").GetString()!);
         pinned.Distinct().Order(StringComparer.Ordinal).ShouldBe(Schemas.Names.Order(StringComparer.Ordinal));
     }
 
@@ -332,7 +332,7 @@ public sealed class DocumentTests
     [Test]
     public void A_field_has_the_same_shape_in_all_documents()
     {
-        var fields = Schemas.Names.SelectMany(name => Fields(JsonDocument.Parse(Schemas.Find(name)!).RootElement))
+        var fields = Schemas.Names.SelectMany(name => Fields(JsonElement.Parse(Schemas.Find(name)!)))
             .Where(field => field.Name is not ("schema" or "ok"));
         foreach (var same in fields.GroupBy(field => field.Name)) same.Select(field => field.Shape).Distinct().ShouldHaveSingleItem(same.Key);
     }
@@ -364,15 +364,23 @@ public sealed class DocumentTests
     [Test]
     public void A_document_that_lacks_a_field_or_has_a_wrong_one_does_not_fit()
     {
-        var schema = JsonDocument.Parse(Schemas.Find("read")!).RootElement;
+        var schema = JsonElement.Parse(Schemas.Find("read")!);
         var good = Print(s_documents["read"]());
         foreach (var bad in (string[])[good.Replace("\"found\":true,", ""), good.Replace("\"found\":true", "\"found\":1"),
             good.Replace("\"role\":\"replica\"", "\"role\":\"other\""), good.Replace("{\"utf8\":\"v\"}", "{\"utf16\":\"v\"}"),
             good.Replace(".123Z", "Z"), good.Replace("\"found\"", "\"extra\":1,\"found\"")])
         {
             bad.ShouldNotBe(good);
-            JsonSchemaCheck.Errors(schema, JsonDocument.Parse(bad).RootElement).ShouldNotBeEmpty(bad);
+            JsonSchemaCheck.Errors(schema, JsonElement.Parse(bad)).ShouldNotBeEmpty(bad);
         }
+    }
+
+    [Test]
+    public void A_schema_with_an_unknown_keyword_is_refused()
+    {
+        var schema = JsonElement.Parse("""{"properties": {"count": {"minimun": 1}}}""");
+        Should.Throw<Exception>(() => JsonSchemaCheck.Errors(schema, JsonElement.Parse("{}")))
+            .Message.ShouldContain("minimun");
     }
 
     [Test]
