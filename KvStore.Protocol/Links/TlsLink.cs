@@ -97,27 +97,19 @@ public sealed class TlsLink : ILink
 
         // The system chooses, because asking for TLS 1.3 can fail where it is missing.
         if (allowsTls12) options.EnabledSslProtocols = SslProtocols.None;
-        var (isPinned, hasOtherKey) = (options.RemoteCertificateValidationCallback!, false);
-        options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) => !(hasOtherKey = !isPinned(sender, certificate, chain, errors));
+
+        // The key is checked after the handshake, because a resumed session may skip this callback. A refusal here
+        // would also abort the handshake: the node would log a wrong cause, and count it against this host.
+        options.RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null;
         var shown = default(KeyPin);
-        try
-        {
-            return await HandshakeAsync(below, AuthenticateAsync, () => shown).ConfigureAwait(false);
-        }
-        catch (AuthenticationException failure) when (hasOtherKey)
-        {
-            throw new KeyMismatchException(failure);
-        }
+        return await HandshakeAsync(below, AuthenticateAsync, () => shown).ConfigureAwait(false);
 
         async Task AuthenticateAsync(SslStream tls)
         {
             await tls.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
-            TlsPolicy.RequireAllowed(tls);
-
-            // A resumed session may stem from a caller that pins other keys, and the runtime does not promise to run the callback for it.
             shown = tls.RemoteCertificate is X509Certificate2 certificate ? KeyPin.Of(certificate) : default;
-            hasOtherKey = shown == default || credentials.For(shown) is null;
-            if (hasOtherKey) throw new AuthenticationException("the resumed session has another key");
+            if (shown == default || credentials.For(shown) is null) throw new KeyMismatchException();
+            TlsPolicy.RequireAllowed(tls);
         }
     }
 
