@@ -46,7 +46,7 @@ internal sealed class GatewayExchange : EtcdExchange
         {
             await SendAsync(_end is null ? [.. JsonFraming.Format(new EmptyResponse { Header = part.Header }).Span[..^1], .. ",\"kvs\":["u8] : s_comma);
             _end ??= [.. "],"u8, .. JsonFraming.Format(new RangeResponse { More = part.More, Count = part.Count }).Span[1..]];
-            await SendAsync(JsonFraming.Format(record));
+            foreach (var piece in JsonFraming.FormatInPieces(record)) await SendAsync(piece);
         }
 
         if (laterBytes == 0) await SendAsync(_end);

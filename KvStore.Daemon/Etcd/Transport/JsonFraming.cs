@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
@@ -20,6 +21,9 @@ internal sealed class JsonFraming : IMessageFraming
 
     /// <summary>Each operation of a transaction has two. A decoded object takes many times the size of its text.</summary>
     private const int MaxObjects = (2 * TxnSize.MaxOperations) + 1;
+
+    /// <summary>A multiple of three, so that only the last piece of a value has padding in base64.</summary>
+    private const int PieceBytes = 12 << 10;
 
     private static readonly JsonParser s_strict = new(JsonParser.Settings.Default);
     private static readonly JsonParser s_lenient = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
@@ -48,6 +52,33 @@ internal sealed class JsonFraming : IMessageFraming
         foreach (var letter in text)
             if (strings.Take(letter) || letter != ' ') text[length++] = letter;
         return text.AsMemory(0, length);
+    }
+
+    /// <summary>
+    /// Returns the text of <see cref="Format"/> in pieces, each of which is valid until the next. Formatting a large
+    /// value at once would allocate nine times its size.
+    /// </summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> FormatInPieces(KeyValue record)
+    {
+        if (record.Value.Length <= PieceBytes)
+        {
+            yield return Format(record);
+            yield break;
+        }
+
+        var head = Format(new KeyValue(record) { Value = ByteString.Empty, Lease = 0 });
+        yield return (byte[])[.. head.Span[..^1], .. ",\"value\":\""u8];
+        var piece = new byte[Base64.GetMaxEncodedToUtf8Length(PieceBytes)];
+        for (var at = 0; at < record.Value.Length; at += PieceBytes)
+        {
+            var length = Math.Min(PieceBytes, record.Value.Length - at);
+            Base64.EncodeToUtf8(record.Value.Span.Slice(at, length), piece, out _, out var written);
+            yield return piece.AsMemory(0, written);
+        }
+
+        yield return record.Lease == 0
+            ? (byte[])[.. "\"}"u8]
+            : [.. "\","u8, .. Format(new KeyValue { Lease = record.Lease }).Span[1..]];
     }
 
     public int Take(ReadOnlySpan<byte> next, out bool isComplete)
