@@ -34,7 +34,7 @@ internal sealed class SupervisionTests
 
     private static void ShouldReport(string output, string test, string cause)
     {
-        var report = Regex.Match(output, $@"(?ms)^failed {test}\b.*?(?=^failed |\z)").Value;
+        var report = Regex.Match(output, $@"(?ms)^failed (\S+\.)?{test}\b.*?(?=^failed |\z)").Value;
         // CI repeats only the first lines of a failure.
         report.ShouldContain(cause, customMessage: string.Join('\n', [.. output.Split('\n').TakeLast(4), output]));
         var folder = Regex.Match(report, $"{Evidence.Heading}(.*)").Groups[1].Value;

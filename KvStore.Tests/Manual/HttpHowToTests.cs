@@ -152,6 +152,7 @@ internal sealed class HttpHowToTests
         if (!File.Exists($"{tools}/kiota")) Assert.Ignore("'./build.sh test --slow' installs the generators");
         Run($"""
             export PATH='{tools}':$PATH KIOTA_OFFLINE_ENABLED=true KIOTA_CLI_TELEMETRY_OPTOUT=true
+            export DOTNET_ROLL_FORWARD=Major    # Kiota targets .NET 10.
             mkdir generated; cp ca.pem generated; cd generated
             {_page["generate.sh"]}
             cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/Program.cs.txt' Program.cs

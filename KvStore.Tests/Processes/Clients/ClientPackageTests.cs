@@ -54,7 +54,7 @@ internal sealed class ClientPackageTests
             '{{SourceFiles.Root}}/packaging/bundle-clients.sh' single
             cp '{{s_here}}'/{mistyped.mts,operations.py} .
             ln -s '{{ClientFiles.NodeTypes}}' node_modules/@types
-            '{{ClientFiles.Tsc}}' --strict --module nodenext --target es2022 service.mts mistyped.mts
+            '{{ClientFiles.Tsc}}' --strict --module nodenext --target es2022 --types node service.mts mistyped.mts
             git init --quiet repository; mkdir repository/packaging; cp -r '{{SourceFiles.Root}}/packaging/clients' repository/packaging
             git -C repository add .; git -C repository -c user.name=test -c user.email=test@example.com commit --quiet -m clients
             {{Pip}} --target git "git+file://$PWD/repository#subdirectory=packaging/clients"
@@ -127,7 +127,7 @@ internal sealed class ClientPackageTests
             kv.lock("{shop}/common", () => console.log(...Object.keys(kvd).sort()));
             """);
         Run($"""
-            '{ClientFiles.Tsc}' --strict --module node16 --target es2022 common.cts
+            '{ClientFiles.Tsc}' --strict --module node16 --target es2022 --types node common.cts
             node --no-require-module common.cjs
             """).ShouldBe("Client KvdError KvdRecord version\n");
     }

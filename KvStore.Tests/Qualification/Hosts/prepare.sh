@@ -65,7 +65,7 @@ released_package() (
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
   git archive "$1" | tar -x -C "$sources"
-  phase "building the release $1" publish_programs "$sources" linux-x64 "$target"
+  phase "building the release $1" publish_programs "$sources" linux-x64 "$target" @KvStore.Tests/unchecked.rsp
   build_package "$sources" "$target/kvd" "$target/kvd.deb"
 )
 
