@@ -14,7 +14,7 @@ git cat-file -e "$1" || exit 3
 
 sources=$(mktemp -d)
 trap 'rm -rf "$sources" "$target.part"' EXIT
-git archive "$1" | tar -x -C "$sources"
+KvStore.Tests/Releases/extract.sh "$1" "$sources"
 # The compiler server outlives this script, so it must not inherit the lock.
 packaging/compile.sh build "$sources/KvStore.Daemon" -o "$target.part" @KvStore.Tests/unchecked.rsp 9>&-
 mv "$target.part" "$target"

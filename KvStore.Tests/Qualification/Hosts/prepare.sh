@@ -64,7 +64,7 @@ released_package() (
   git cat-file -e "$1" || fail "the git history lacks $1; in a shallow clone, run 'git fetch --unshallow'"
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
-  git archive "$1" | tar -x -C "$sources"
+  KvStore.Tests/Releases/extract.sh "$1" "$sources"
   phase "building the release $1" publish_programs "$sources" linux-x64 "$target" @KvStore.Tests/unchecked.rsp
   build_package "$sources" "$target/kvd" "$target/kvd.deb"
 )
