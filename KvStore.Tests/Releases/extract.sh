@@ -5,5 +5,6 @@ set -euo pipefail
 
 git archive "$1" | tar -x -C "$2"
 cp global.json "$2"
-framework=$(grep -o '<TargetFramework>[^<]*' Directory.Build.props)
-sed -i "s/<TargetFramework>[^<]*/$framework/" "$2/Directory.Build.props"
+framework=$(sed -n 's/.*<TargetFramework>\([^<]*\).*/\1/p' Directory.Build.props)
+grep -rlE 'net[0-9]+\.0' "$2" --include Directory.Build.props --include '*.sh' |
+  xargs -d '\n' sed -i -E "s/\bnet[0-9]+\.0\b/$framework/g"
