@@ -147,6 +147,7 @@ public sealed class LoopLinkTests(bool isLocal)
         var received = 0L;
         var perTurn = new List<long>();
         var isDone = new TaskCompletionSource();
+        var hasBegun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var turn = default(WorkItem)!;
         turn = new WorkItem(() =>
         {
@@ -154,9 +155,12 @@ public sealed class LoopLinkTests(bool isLocal)
             for (var i = 0; i < 3; i++) _link.OnReady(false);
             if (Volatile.Read(ref received) < total) _loops[0].Post(turn);
             else isDone.SetResult();
+            hasBegun.TrySetResult();
         });
         var reading = Task.Run(async () =>
         {
+            // Otherwise the reader could finish before the first turn.
+            await hasBegun.Task;
             while (received < total)
             {
                 var read = await _link.Input.ReadAsync();
