@@ -36,12 +36,10 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         }
         catch (AuthenticationException failure)
         {
-            var accepted = limits.AllowsTls12
-                ? "TLS 1.3, and TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
-                : "only TLS 1.3 (tls.min_version)";
+            var reason = failure.GetBaseException().Message.TrimEnd('.');
             log.LogWarning(
-                "the TLS handshake with {Remote} failed: {Reason}. This node accepts {Versions}",
-                remote.Address, failure.GetBaseException().Message.TrimEnd('.'), accepted);
+                "the TLS handshake with {Remote} failed: {Reason}. {Remedy}",
+                remote.Address, reason, RemedyFor(reason));
             return null;
         }
         finally
@@ -65,4 +63,12 @@ internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler,
         _priority.Dispose();
         _pool.Dispose();
     }
+
+    /// <param name="reason">OpenSSL's text. An alert comes from the client, after the choice of a version.</param>
+    private string RemedyFor(string reason) =>
+        reason.Contains(" alert ", StringComparison.Ordinal)
+            ? "The client has aborted it. Check the client's connection string, or its CA ('kvctl cluster ca')"
+            : limits.AllowsTls12
+                ? "This node accepts TLS 1.3, and TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
+                : "This node accepts only TLS 1.3 (tls.min_version)";
 }

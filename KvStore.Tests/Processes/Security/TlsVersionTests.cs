@@ -4,6 +4,7 @@ using System.Security.Authentication;
 using System.Text.RegularExpressions;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Chaos.Nodes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -15,6 +16,7 @@ namespace KvStore.Tests.Processes.Security;
 internal sealed class TlsVersionTests
 {
     private const int Strict = 2;
+    private const string Aborted = "The client has aborted it. Check the client's connection string, or its CA";
 
     private KvdCluster _cluster = null!;
 
@@ -50,6 +52,26 @@ internal sealed class TlsVersionTests
             await Should.ThrowAsync<AuthenticationException>(ConnectAsync(port, suites));
         await Eventually.HoldsAsync(() => _cluster.Nodes[node].Log.Contains(logged));
         Regex.Count(_cluster.Nodes[node].Log, "the TLS handshake with 127.0.0.1 failed").ShouldBe(1);
+    }
+
+    /// <summary>The .NET client of 0.6.0 refuses another cluster's key in this way.</summary>
+    [Test]
+    public async Task The_log_names_the_remedy_for_a_client_that_refuses_the_key()
+    {
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync("127.0.0.1", _cluster.Nodes[0].Port);
+        await using var tls = new SslStream(new NetworkStream(socket), false, (_, _, _, _) => false);
+        await Should.ThrowAsync<AuthenticationException>(tls.AuthenticateAsClientAsync("localhost"));
+        await Eventually.HoldsAsync(() => _cluster.Nodes[0].Log.Contains($"handshake failure. {Aborted}"));
+    }
+
+    [Test]
+    public async Task The_log_names_the_remedy_for_a_client_without_the_CA()
+    {
+        if (!SystemTool.Exists("curl")) Assert.Ignore("curl is not installed");
+        new ProcessRunner("curl", ["--noproxy", "*", $"https://127.0.0.1:{_cluster.ApiPorts[0]}/"]).Run()
+            .ExitCode.ShouldBe(60);
+        await Eventually.HoldsAsync(() => _cluster.Nodes[0].Log.Contains($"unknown ca. {Aborted}"));
     }
 
     [TestCase(ConnectionRole.Peer, 0UL)]
