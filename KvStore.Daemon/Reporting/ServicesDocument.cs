@@ -93,8 +93,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
-    /// <param name="showsHalts">False if the reader need not act on them.</param>
-    public string Text(bool showsHalts = true)
+    /// <param name="advises">False if an undo follows, so that the reader need not act on a failure or a halt.</param>
+    public string Text(bool advises = true)
     {
         var table = new TextTable("SERVICE", "HOST", "STATE", "DETAIL");
 
@@ -113,10 +113,11 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             table.Add(Escaped(title), Escaped(host), $"{state}".ToLowerInvariant(), Escaped(note));
         }
 
+        var problems = Verdict.Problems.Where(problem => advises || problem != RolloutProblem.Failed);
         var summary = Verdict.IsConfirmed
             ? Confirmation()
-            : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
-        if (showsHalts) summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
+            : string.Concat(problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
+        if (advises) summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
         return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
     }
 

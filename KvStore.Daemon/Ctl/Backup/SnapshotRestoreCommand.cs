@@ -23,7 +23,10 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly PlanOptions _plan = new();
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
-    public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
+    public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", """
+        kvctl snapshot restore before-upgrade.snapshot
+        kvctl snapshot restore before-upgrade.snapshot --key user/1 --overwrite
+        """)
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
         AddOptions(_merge, _tokens, _onlyToken, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);

@@ -1,3 +1,4 @@
+using System.CommandLine.Parsing;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Framework.Help;
 using NUnit.Framework;
@@ -180,9 +181,10 @@ public sealed class CommandLineTests
         foreach (var command in Commands)
         {
             HelpText.Of(command).Split('\n').ShouldAllBe(line => line.Length <= 80);
-            foreach (var example in command.Example.Split('\n'))
+            foreach (var example in command.Example.Replace("\\\n", "").Split('\n'))
             {
-                var words = (command.ChildUsage.Length > 0 ? example.Split(" -- ")[0] : example).Split(' ');
+                var line = command.ChildUsage.Length > 0 ? example.Split(" -- ")[0] : example;
+                string[] words = [.. CommandLineParser.SplitCommandLine(line.Replace('\'', '"'))];
                 var parse = new CommandTree().Parse(words[(Array.IndexOf(words, "kvctl") + 1)..]);
                 parse.Errors.ShouldBeEmpty(example);
                 example.ShouldStartWith(parse.CommandResult.Command is CtlCommand leaf && leaf.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");

@@ -45,7 +45,9 @@ internal sealed class DeployTests : RollingFixture
         Directory.CreateDirectory($"{folder}/env");
         File.WriteAllText($"{folder}/env/A", "bad");
         string[] sync = ["sync", folder, SharedCluster.Prefix, "--prune", "--yes"];
-        Cluster.Operate([.. sync, "--wait", "2m", Undo]).Out.ShouldEndWith("2 services run the previous values.\n");
+        var undone = Cluster.Operate([.. sync, "--wait", "2m", Undo]).Out;
+        undone.ShouldEndWith("2 services run the previous values.\n");
+        undone.ShouldNotContain("kvctl undo");
         Cluster.Done(sync);
         Shows("rejected");
         Cluster.OutputOf(sync).ShouldNotContain(TurnKey);

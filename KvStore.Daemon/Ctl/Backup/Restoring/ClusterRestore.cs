@@ -39,7 +39,9 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
         throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
         {
-            Advice = "to recover lost keys, add --merge: it writes only keys that do not exist. To finish an interrupted restore, add --merge --tokens",
+            Advice = "to recover lost keys, add --merge: it writes only keys that do not exist. "
+                + "To replace changed keys, add --overwrite with --key or --prefix. "
+                + "To finish an interrupted restore, add --merge --tokens",
         };
     }
 

@@ -45,7 +45,7 @@ internal sealed class Deploy(
         try
         {
             document = document with { Services = await AwaitServicesAsync() };
-            Show(document.Services, showsHalts: BlamedChange(document, outcome) is null);
+            Show(document.Services, advises: BlamedChange(document, outcome) is null);
             document = await UndoAsync(document, outcome) ?? await ConcludeAsync(document);
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
@@ -87,9 +87,9 @@ internal sealed class Deploy(
         return await survey.AwaitAsync(wait, context);
     }
 
-    private void Show(ServicesDocument services, bool showsHalts = true)
+    private void Show(ServicesDocument services, bool advises = true)
     {
-        if (!context.Settings.Json) _output.Print(services.Text(showsHalts));
+        if (!context.Settings.Json) _output.Print(services.Text(advises));
         _output.Flush();
     }
 

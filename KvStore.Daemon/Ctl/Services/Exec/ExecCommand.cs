@@ -36,7 +36,11 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<string?> _check = HealthCheck.Option("after --trial, count the values as good only");
     private readonly Option<string?> _rolling = RollingOption.Create("restart CMD");
 
-    public ExecCommand() : base("exec", "run a command with keys as environment variables", "kvctl exec --env {shop}/env/ -- /usr/bin/shop") =>
+    public ExecCommand() : base("exec", "run a command with keys as environment variables", """
+        kvctl exec --env {shop}/env/ -- /usr/bin/shop
+        kvctl exec --env {shop}/env/ --restart-on-change --rolling {shop}/rollout \
+          --fallback env.fallback --check 'curl -f localhost:$PORT' -- /usr/bin/shop
+        """) =>
         AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial,
             _check, _rolling);
 
@@ -44,7 +48,9 @@ internal sealed class ExecCommand : CtlCommand
 
     public override string Details =>
         "The key {shop}/env/PORT becomes the variable PORT. kvctl then replaces itself with CMD, so no shell sees the values. "
-        + "CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD.";
+        + "CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD. "
+        + "CMD fails its trial if it crashes, or fails three checks. With --fallback, kvctl then returns to the last "
+        + "good values, and tries the new ones once more.";
 
     public override bool IsService => true;
 

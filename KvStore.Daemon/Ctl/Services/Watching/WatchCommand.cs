@@ -63,7 +63,7 @@ internal sealed class WatchCommand : CtlCommand
         var source = new ServiceSource(prefix, options.IsKey);
         var turnKey = RollingOption.KeyOf(parse.GetValue(_rolling), [source]);
         if (context.Settings.Child is null && turnKey is not null)
-            throw new UsageException("--rolling runs a command on one host at a time: give one after --");
+            throw new UsageException("--rolling needs a command to run in turns: give one after --");
         if (!options.IsKey && prefix is [.., (byte)'*'] && !context.Settings.Json)
             context.Say("kvctl: prefixes take no wildcards; this watches only keys that contain the *");
 
