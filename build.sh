@@ -58,7 +58,8 @@ phase() {
 # wrong_system REASON ARGUMENTS
 wrong_system() {
   say "$1. Use a virtual machine with Ubuntu, WSL 2 on Windows, or a container:"
-  echo "  docker run --rm -it --name kvd-dev -v \"\$PWD:/src\" -w /src ubuntu:24.04 ./build.sh $2" >&2
+  echo "  docker run --rm -it --name kvd-dev -v \"\$PWD:/src\" -w /src" \
+    "mcr.microsoft.com/dotnet/sdk:11.0 ./build.sh $2" >&2
   fail "docs/reference/requirements.md has the details"
 }
 

@@ -47,7 +47,7 @@ internal sealed class ServiceReportScenario(KvdCluster cluster, int services, Ca
         }, cancellation);
         ServerUsage usage = await ObserveAsync();
         await using KvClient client = await cluster.ConnectAsync(cancellation);
-        ServicesReply reply = await client.Admin.ServicesAsync(Encoding.UTF8.GetBytes($"{{{round}."), cancellation);
+        ServicesReply reply = await client.ServicesAsync(Encoding.UTF8.GetBytes($"{{{round}."), cancellation);
         int known = reply.Reports.Count(static received => received.IsRecent(0));
         return known == (reports ? services : 0) ? usage : throw new LoadFailedException($"the nodes know {known} services");
     }

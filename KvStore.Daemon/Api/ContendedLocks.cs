@@ -1,5 +1,5 @@
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 
 namespace KvStore.Daemon.Api;
 

@@ -5,9 +5,9 @@ using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
-using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Api;

@@ -50,15 +50,17 @@ internal static class CtlMain
         streams = streams with { Error = new MaskingWriter(streams.Error) };
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
-        if (words is [] or ["--help" or "-h"])
-            return Print(streams, HelpText.Overview(tree.Root, CommandTree.Everyday));
         var parse = Parse(tree, OptionValues.Bind(tree.Root, words, out var misused), out var child);
         if (misused is not null) return Refuse(streams, parse, misused);
         if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }
             && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
             return Refuse(streams, parse, "-h and --help ask for help, so nothing was changed; put -- before arguments that begin with -");
         if (parse.Action is HelpAction || parse is { CommandResult.Command: not CtlCommand, UnmatchedTokens.Count: 0 })
-            return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));
+        {
+            var topic = (ToolCommand)parse.CommandResult.Command;
+            return Print(streams, topic == tree.Root ? HelpText.Overview(topic, CommandTree.Everyday) : HelpText.Of(topic));
+        }
+
         if (CommandLine.Complaint(parse) is { } error) return Refuse(streams, parse, error);
         var command = (CtlCommand)parse.CommandResult.Command;
         prepare(command);
@@ -73,7 +75,7 @@ internal static class CtlMain
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
             if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);
-            using var standby = child is null ? null : new Standby(streams.Environment);
+            using var watchdog = child is null ? null : new WatchdogFeeder(streams.Environment);
             return Deliver(streams, await RunAsync(command, parse, context));
         }
         catch (UsageException e)

@@ -1,5 +1,5 @@
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 
 namespace KvStore.Daemon.Reporting;
 

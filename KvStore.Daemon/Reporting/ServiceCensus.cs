@@ -2,7 +2,7 @@ using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>The services by the states that they report. Unlike a <see cref="Rollout"/>, it needs no records.</summary>
+/// <summary>The services by the states that they report. Unlike a <see cref="RolloutJudge"/>, it needs no records.</summary>
 /// <param name="Reports">With the times of a message.</param>
 internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
 {

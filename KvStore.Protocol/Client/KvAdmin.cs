@@ -2,7 +2,6 @@ using System.Buffers;
 using System.ComponentModel;
 using System.Text;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
@@ -39,21 +38,6 @@ public sealed class KvAdmin
     /// <summary>Returns when the nodes did their parts of a request that was answered a moment ago.</summary>
     public ValueTask<TimesReply> TimesAsync(TimesRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.Times, request.Encode), TimesReply.Decode, timeout, cancellation);
-
-    /// <summary>Gathers the reports of the services that watch a prefix. Older nodes are not asked.</summary>
-    internal async ValueTask<ServicesReply> ServicesAsync(byte[] prefix, CancellationToken cancellation)
-    {
-        if (!await TakesReportsAsync(default, cancellation).ConfigureAwait(false))
-            return new([], [(0, ReportCoverage.Unsupported)]);
-        var request = new OtherRequest(FrameType.Services, output => output.Write(prefix), isRepeatable: true);
-        return await _client.AskAsync(Target.AnyNode, request, ServicesReply.Decode, default, cancellation).ConfigureAwait(false);
-    }
-
-    /// <summary>Whether all nodes know the reports of services. An upgrade may have ended since the last topology.</summary>
-    internal async ValueTask<bool> TakesReportsAsync(TimeSpan timeout, CancellationToken cancellation) =>
-        _client.KnownTopology is { Level.Trial: >= FeatureLevel.ServiceReports }
-        || await _client.FetchTopologyAsync(timeout, cancellation).ConfigureAwait(false)
-            is { Level.Trial: >= FeatureLevel.ServiceReports };
 
     /// <summary>Returns what holds back the GC horizon in the partitions that one node leads.</summary>
     /// <param name="endpoint">The "host:port" of that node.</param>

@@ -1,9 +1,9 @@
 using System.ComponentModel;
 using System.Runtime.CompilerServices;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;

@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using System.Net;
 using System.Text;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Services;

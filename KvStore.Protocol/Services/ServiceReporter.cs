@@ -1,6 +1,6 @@
 using System.Buffers;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Services;
@@ -102,7 +102,7 @@ internal sealed class ServiceReporter(
         var client = _client ??= await connect(stop).ConfigureAwait(false);
 
         // An older node would count and log each report as a denied request.
-        if (!await client.Admin.TakesReportsAsync(s_interval, stop).ConfigureAwait(false)) return;
+        if (!await client.TakesReportsAsync(s_interval, stop).ConfigureAwait(false)) return;
 
         // A watch of the prefix is connected to this node, too.
         var request = new OtherRequest(FrameType.ServiceReport, output => Encode(state, output), isRepeatable: true);

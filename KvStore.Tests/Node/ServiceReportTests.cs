@@ -28,7 +28,7 @@ internal sealed class ServiceReportTests
         var reply = List(cluster, 2);
         reply.Reports.Single().ArrivedMs.ShouldBeInRange(-4_100, -3_900);
         reply.Nodes[0].Coverage.ShouldBe(ReportCoverage.Missing);
-        new Rollout(new([])).Judge(reply).IsConfirmed.ShouldBeTrue();
+        new RolloutJudge(new([])).Judge(reply).IsConfirmed.ShouldBeTrue();
 
         cluster.Restart(1);
         cluster.World.RunFor(3 * SecondNs);
@@ -53,7 +53,7 @@ internal sealed class ServiceReportTests
         cluster.World.RunFor(3 * SecondNs);
         var reply = List(cluster, 1);
         (reply.Reports.Single().ArrivedMs + ((cluster.World.NowNs - sentNs) / 1_000_000)).ShouldBeInRange(-100, 1_000);
-        new Rollout(new([])).Judge(reply).Problems.ShouldBe([RolloutProblem.Lost]);
+        new RolloutJudge(new([])).Judge(reply).Problems.ShouldBe([RolloutProblem.Lost]);
     }
 
     [Test]
@@ -64,7 +64,7 @@ internal sealed class ServiceReportTests
         cluster.World.RunFor(5 * SecondNs);
         var refusal = cluster.Send(1, FrameType.ServiceReport, Reports.Of(1, "a/").Encode).Error!;
         (refusal.Code, refusal.Retryable).ShouldBe((KvError.NoQuorum, true));
-        new Rollout(new([])).Judge(List(cluster, 1)).Problems.ShouldBe([RolloutProblem.NoMajority]);
+        new RolloutJudge(new([])).Judge(List(cluster, 1)).Problems.ShouldBe([RolloutProblem.NoMajority]);
     }
 
     [Test]

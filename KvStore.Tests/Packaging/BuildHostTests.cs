@@ -18,7 +18,7 @@ internal sealed class BuildHostTests
         var result = RunOn(kernel, libc, $"./build.sh {verb}");
         result.ExitCode.ShouldBe(1);
         result.Error.ShouldContain(reason);
-        result.Error.ShouldContain($"ubuntu:24.04 ./build.sh {verb}\n");
+        result.Error.ShouldContain($"dotnet/sdk:11.0 ./build.sh {verb}\n");
     }
 
     [TestCase("Darwin", "help", "usage:")]

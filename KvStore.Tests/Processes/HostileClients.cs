@@ -79,24 +79,4 @@ internal static class HostileClients
         BinaryPrimitives.WriteUInt32LittleEndian(garbage, 40);
         return garbage;
     }
-
-    /// <summary>Opens a hundred connections a second, and sends garbage on each.</summary>
-    public static async Task SendGarbageAsync(KvdProcess node, CancellationToken enough)
-    {
-        var random = new Random(20261122);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        try
-        {
-            while (await pace.WaitForNextTickAsync(enough))
-            {
-                using var connection = await RawConnection.HandshakeAsync(node);
-                await connection.TrySendAsync(Garbage(random), enough);
-                await connection.IsClosedWithinAsync(TimeSpan.FromSeconds(10));
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The test has cancelled the client.
-        }
-    }
 }

@@ -122,20 +122,5 @@ internal sealed class RawConnection : IDisposable
         }
     }
 
-    /// <summary>Answers whatever comes with a Pong until the other side closes, as an idle client does. Ends without an exception.</summary>
-    public async Task StayAsync()
-    {
-        var pong = FrameOf(FrameType.Pong, 0, _ => { });
-        var buffer = new byte[64];
-        try
-        {
-            while (await _socket.ReceiveAsync(buffer) > 0) await _socket.SendAsync(pong);
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            // One side has closed the connection.
-        }
-    }
-
     public void Dispose() => _socket.Dispose();
 }

@@ -129,9 +129,6 @@ public sealed class SimDisk : IFileSystem
         lock (_lock) _isOff = true;
     }
 
-    /// <summary>Its host is off, or has another disk.</summary>
-    public bool IsOff => Volatile.Read(ref _isOff);
-
     /// <summary>A copy that shares nothing, everything in it synced.</summary>
     public SimDisk Clone()
     {

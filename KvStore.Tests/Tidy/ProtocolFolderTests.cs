@@ -5,16 +5,16 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>
-/// The layers of KvStore.Protocol form no cycle. A public type keeps its released namespace in any folder, so this
+/// The folders of KvStore.Protocol form no cycle. A public type keeps its released namespace in any folder, so this
 /// test follows the names of types, and not the imports.
 /// </summary>
 internal sealed partial class ProtocolFolderTests
 {
-    /// <summary>A folder may use those before it. The features of the client are one layer with it.</summary>
-    private static readonly string[][] s_layers =
+    /// <summary>A folder may use those before it.</summary>
+    private static readonly string[] s_layers =
     [
-        ["Checksums"], ["Wire"], ["Messages"], ["Links"], ["Legacy"], ["Health"], ["Tracing"], ["Snapshots"],
-        ["Client", "Leasing", "Services", "Watching"], ["Fallback"], ["Hosting"],
+        "Checksums", "Wire", "Messages", "Links", "Legacy", "Health", "Tracing", "Snapshots", "Client", "Services",
+        "Fallback", "Hosting",
     ];
 
     private static readonly SourceFile[] s_files =
@@ -39,8 +39,7 @@ internal sealed partial class ProtocolFolderTests
     public void An_upward_use_is_found(string folder, string text, bool isFound) =>
         UpwardUses(new SourceFile($"KvStore.Protocol/{folder}/X.cs", text)).Any().ShouldBe(isFound);
 
-    private static int LayerOf(SourceFile file) =>
-        Array.FindIndex(s_layers, folders => folders.Contains(file.Path.Split('/')[1]));
+    private static int LayerOf(SourceFile file) => Array.IndexOf(s_layers, file.Path.Split('/')[1]);
 
     private static IEnumerable<string> UpwardUses(SourceFile file)
     {

@@ -6,6 +6,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -48,7 +49,7 @@ internal sealed class SnapshotSender(
     /// <summary>The pause after a receiver lacked disk space. An operator may free some at any time, and an offer costs little.</summary>
     private const long FullPauseNs = 2_000_000_000;
 
-    private const long MinuteNs = 60_000_000_000;
+    private static readonly Backoff s_pauses = new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1));
 
     private readonly Dictionary<ulong, OutgoingSnapshot> _outgoing = [];
     private readonly List<OutgoingSnapshot> _waiting = [];
@@ -277,7 +278,7 @@ internal sealed class SnapshotSender(
     private void Fail(OutgoingSnapshot outgoing)
     {
         var count = _failures.GetValueOrDefault(outgoing.Key).Count + 1;
-        var pauseNs = count < 2 ? 0 : Math.Min(MinuteNs << Math.Min(count - 2, 6), 60 * MinuteNs);
+        var pauseNs = count < 2 ? 0 : (long)s_pauses.After(count - 2).TotalNanoseconds;
         _failures[outgoing.Key] = new Failures(count, context.Clock.BootTimeNs + pauseNs);
         End(outgoing, false);
     }

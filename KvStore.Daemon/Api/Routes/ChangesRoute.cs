@@ -4,8 +4,8 @@ using System.Diagnostics;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Checksums;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Api.Routes;

@@ -48,7 +48,7 @@ internal static class ServicesRoute
 
         var frameBytes = reply.Reports.Sum(received => RowBytes + (SourceBytes * received.Report.Sources.Count));
         await request.Calls.LeaveLoopForAsync(frameBytes);
-        var rollout = new Rollout(new RolloutGoal(prefix));
+        var rollout = new RolloutJudge(new RolloutGoal(prefix));
         rollout.OnReply(reply, askedMs: 0);
         var failure = await ReadSourcesAsync(request, rollout);
 
@@ -61,7 +61,7 @@ internal static class ServicesRoute
 
     /// <summary>Reads a page of each source in turn, so that a large one does not keep the small ones unread.</summary>
     /// <returns>Why some sources stay unread, or null.</returns>
-    private static async ValueTask<string?> ReadSourcesAsync(ApiRequest request, Rollout rollout)
+    private static async ValueTask<string?> ReadSourcesAsync(ApiRequest request, RolloutJudge rollout)
     {
         var unread = new Queue<Progress>(
             rollout.UnreadSources.Take(MaxReads + 1).Select(source => new Progress(source, RecordDigest.Of([]))));

@@ -53,7 +53,7 @@ internal sealed class SyncCommand : CtlCommand
 
     public override string Details =>
         "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
-        + "It skips .git, and leaves turns and records with a lease alone. With --wait, the exit status is 0 only if "
+        + "It skips .git, and never changes leased records or --rolling keys. With --wait, the exit status is 0 only if "
         + "the services are confirmed, as by 'kvctl services', and the keys still equal SOURCE. Otherwise it is 10.";
 
     public override WriteOrigin OriginOf(ParseResult parse)

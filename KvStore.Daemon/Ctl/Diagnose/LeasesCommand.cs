@@ -3,7 +3,7 @@ using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Diagnose;

@@ -164,6 +164,8 @@ public sealed class CommandLineTests
 
     [TestCase("", "--help")]
     [TestCase("", "-h")]
+    [TestCase("", "--json --help")]
+    [TestCase("", "--help --no-color")]
     [TestCase("cluster", "cluster --help")]
     [TestCase("help cluster init", "cluster init --help")]
     public async Task Help_comes_in_whatever_way_it_is_asked_for(string line, string same)

@@ -81,7 +81,7 @@ internal sealed class DeployTests : RollingFixture
 
     [TestCase("signal", "kvctl was interrupted. The change was written, and is not undone.")]
     [TestCase("revoke", "The change was written, and is not undone.")]
-    [TestCase("lost", "no service has failed with it for good.")]
+    [TestCase("lost", "no service has finally rejected it.")]
     public void A_wait_that_ends_without_a_failure_undoes_nothing(string cause, string lastLine)
     {
         Fleet(1)[0].Signal(BackgroundProcess.SigStop);

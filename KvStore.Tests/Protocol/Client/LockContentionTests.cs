@@ -1,4 +1,4 @@
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,5 +1,5 @@
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;

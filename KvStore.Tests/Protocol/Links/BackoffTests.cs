@@ -15,4 +15,12 @@ public sealed class BackoffTests
         backoff.Reset();
         backoff.Next().ShouldBe(TimeSpan.FromSeconds(1));
     }
+
+    [TestCase(0, 1)]
+    [TestCase(2, 4)]
+    [TestCase(64, 5)]
+    [TestCase(int.MaxValue, 5)]
+    public void No_number_of_doublings_overflows(int doublings, int seconds) =>
+        new Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5)).After(doublings)
+            .ShouldBe(TimeSpan.FromSeconds(seconds));
 }

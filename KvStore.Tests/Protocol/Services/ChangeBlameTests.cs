@@ -20,7 +20,7 @@ internal sealed class ChangeBlameTests
         ServiceState was, ServiceMarks marks, bool hasOtherChange, bool explains)
     {
         var (goal, report) = (new RolloutGoal("a/"u8.ToArray()), Reports.Of(1, "a/", "b/"));
-        var before = new Rollout(goal).Judge(Reports.Reply(report with { State = was }));
+        var before = new RolloutJudge(goal).Judge(Reports.Reply(report with { State = was }));
         var failure = report.Next(ServiceMarks.HasFailed | marks) with
         {
             State = ServiceState.Rejected,
@@ -30,7 +30,7 @@ internal sealed class ChangeBlameTests
                 (Reports.Source("b/"), RecordDigest.Of(hasOtherChange ? [s_foreign] : [])),
             ],
         };
-        var wait = new Rollout(goal, waitBeganMs: 0);
+        var wait = new RolloutJudge(goal, waitBeganMs: 0);
         wait.OnRead(Reports.Source("a/"), RecordDigest.Of([s_written]));
         var after = wait.Judge(Reports.Reply(failure), nowMs: 2_000);
         after.IsFinal.ShouldBeTrue();

@@ -71,7 +71,7 @@ internal sealed class FailureTests
     {
         List<(ServiceReport, int)> reports = [(Run(1, ServiceState.Exited, Passed | Failed), seconds)];
         if (successor is { } state) reports.Add((Run(2, state, ServiceMarks.None) with { Reason = "exited" }, 0));
-        new Rollout(s_goal, 0).Judge(Reply([.. reports]), seconds * 1_000).IsFinal.ShouldBe(isFinal);
+        new RolloutJudge(s_goal, 0).Judge(Reply([.. reports]), seconds * 1_000).IsFinal.ShouldBe(isFinal);
     }
 
     [TestCase("", 20_000, true)]
@@ -165,7 +165,7 @@ internal sealed class FailureTests
     [TestCase(2, ServiceMarks.AwaitsTurn, true, false, Description = "it has not run the change")]
     public void A_second_early_crash_ends_a_wait(int crashes, ServiceMarks marks, bool isLatest, bool ends)
     {
-        var rollout = new Rollout(s_goal, 0);
+        var rollout = new RolloutJudge(s_goal, 0);
         var verdicts = Enumerable.Range(1, crashes).Select(run =>
         {
             var crashed = Run(run, ServiceState.Exited, Passed | marks);
@@ -177,7 +177,7 @@ internal sealed class FailureTests
     [Test]
     public void A_confirmed_process_that_misses_a_report_holds_the_wait_up()
     {
-        var (rollout, report) = (new Rollout(s_goal, 0), Run(1, ServiceState.Current, Passed));
+        var (rollout, report) = (new RolloutJudge(s_goal, 0), Run(1, ServiceState.Current, Passed));
         rollout.Judge(Reply((report, 0)), 2_000).IsConfirmed.ShouldBeTrue();
         rollout.Judge(Reply((report, 7)), 9_000).Problems.ShouldBe([RolloutProblem.Pending]);
     }
@@ -202,7 +202,7 @@ internal sealed class FailureTests
     {
         var reply = Reply((Run(1, ServiceState.Stopped, Passed), 60));
         reply = reply with { Nodes = [.. reply.Nodes.Take(2), (3, ReportCoverage.Missing)] };
-        var text = TextOf(new Rollout(s_goal with { MinServices = 1 }).Judge(reply));
+        var text = TextOf(new RolloutJudge(s_goal with { MinServices = 1 }).Judge(reply));
         text.ShouldMatch("Confirmed: .*\nWarning: .*3 did not answer");
         text.ShouldNotContain("--min");
     }
@@ -255,7 +255,7 @@ internal sealed class FailureTests
     };
 
     private static RolloutVerdict Judge(RolloutGoal goal, params (ServiceReport Report, int AgeSeconds)[] reports) =>
-        new Rollout(goal).Judge(Reply(reports));
+        new RolloutJudge(goal).Judge(Reply(reports));
 
     private static string TextOf(RolloutVerdict verdict) => new ServicesDocument(verdict, NodeNames.Numbers).Text();
 }

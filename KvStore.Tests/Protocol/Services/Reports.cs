@@ -9,7 +9,7 @@ namespace KvStore.Tests.Protocol.Services;
 internal static class Reports
 {
     public static ServicesDocument Document => new(
-        new Rollout(new(Source("a/").Prefix)).Judge(Reply(
+        new RolloutJudge(new(Source("a/").Prefix)).Judge(Reply(
             Of(1, "a/") with { IsUnsaved = true }, Of(2, "a/", "b/") with { State = ServiceState.Trial },
             Of(3, "a/") with { State = ServiceState.Rejected, Reason = "exited with status 1; changed: \e[2J\nPORT" })),
         NodeNames.Numbers);
@@ -32,7 +32,7 @@ internal static class Reports
     public static AccessToken Reader(string prefix) => Token(AccessRole.Read) with { Prefixes = [Source(prefix).Prefix] };
 
     /// <summary>Judges one reply. The cluster has no records.</summary>
-    public static RolloutVerdict Judge(this Rollout rollout, ServicesReply reply, long nowMs = 0)
+    public static RolloutVerdict Judge(this RolloutJudge rollout, ServicesReply reply, long nowMs = 0)
     {
         rollout.OnReply(reply, nowMs);
         foreach (var source in rollout.UnreadSources) rollout.OnRead(source, RecordDigest.Of([]));

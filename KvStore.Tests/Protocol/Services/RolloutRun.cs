@@ -6,8 +6,8 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Services;
 
 /// <summary>
-/// Runs the real <see cref="ReportTable"/> and <see cref="Rollout"/> among modelled services and faults. Every node and
-/// every boot of a host has a clock of its own.
+/// Runs the real <see cref="ReportTable"/> and <see cref="RolloutJudge"/> among modelled services and faults.
+/// Every node and every boot of a host has a clock of its own.
 /// </summary>
 /// <remarks>
 /// A process is good if, during the wait, it ran past its trial with values that the cluster had during the wait. It is
@@ -76,7 +76,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
     private void BeginWait(int least, bool ignoresLost, string? rights)
     {
         var goal = new RolloutGoal(Reports.Source(Pick("a/env/", "a/")).Prefix, least, ignoresLost);
-        _wait = new Wait(_now + 1, goal, new Rollout(goal, (_now + 1) * TickMs), rights is null ? null : Reports.Reader(rights));
+        _wait = new Wait(_now + 1, goal, new RolloutJudge(goal, (_now + 1) * TickMs), rights is null ? null : Reports.Reader(rights));
     }
 
     private void ChangeRecords()
@@ -265,7 +265,7 @@ internal sealed class RolloutRun(int seed, Action<string, long> count)
 
     private sealed record Plan(string Naming, string Busy, string Flooder, int Trial, double Crashes, double Restarts, double Loss);
 
-    private sealed record Wait(int Began, RolloutGoal Goal, Rollout Rollout, AccessToken? Token)
+    private sealed record Wait(int Began, RolloutGoal Goal, RolloutJudge Rollout, AccessToken? Token)
     {
         public List<ServiceSource> Watched { get; } = [];
 

@@ -15,15 +15,15 @@ internal sealed class RolloutTests
     public void Without_a_wait_the_last_report_confirms_unless_its_digest_differs()
     {
         var report = Reports.Of(1, "a/");
-        new Rollout(s_goal).Judge(Reports.Reply(report).Shifted(-4_000)).IsConfirmed.ShouldBeTrue();
-        var verdict = new Rollout(s_goal).Judge(Reports.Reply(Outdated(report)));
+        new RolloutJudge(s_goal).Judge(Reports.Reply(report).Shifted(-4_000)).IsConfirmed.ShouldBeTrue();
+        var verdict = new RolloutJudge(s_goal).Judge(Reports.Reply(Outdated(report)));
         (verdict.Services.Single().State, verdict.Problems.Single()).ShouldBe((ServiceState.Behind, RolloutProblem.Pending));
     }
 
     [Test]
     public void Records_that_cannot_be_read_confirm_nothing()
     {
-        var rollout = new Rollout(s_goal);
+        var rollout = new RolloutJudge(s_goal);
         rollout.OnReply(Reports.Reply(Reports.Of(1, "a/")), 0);
         rollout.Judge().Problems.ShouldBe([RolloutProblem.RecordsUnread, RolloutProblem.Pending]);
     }
@@ -31,7 +31,7 @@ internal sealed class RolloutTests
     [Test]
     public void Only_a_new_rejection_of_the_latest_records_ends_a_wait()
     {
-        var (rollout, report) = (new Rollout(s_goal, 0), Reports.Of(1, "a/") with { State = ServiceState.Rejected });
+        var (rollout, report) = (new RolloutJudge(s_goal, 0), Reports.Of(1, "a/") with { State = ServiceState.Rejected });
         rollout.Judge(Reports.Reply(report), 500).IsFinal.ShouldBeFalse();
         rollout.Judge(Reports.Reply(Outdated(report)), 2_000).IsFinal.ShouldBeFalse();
         var verdict = rollout.Judge(Reports.Reply(report), 3_000);
@@ -41,7 +41,7 @@ internal sealed class RolloutTests
     [Test]
     public void A_service_that_exits_after_its_confirmation_fails_the_wait()
     {
-        var (rollout, report) = (new Rollout(s_goal, 0), Reports.Of(1, "a/"));
+        var (rollout, report) = (new RolloutJudge(s_goal, 0), Reports.Of(1, "a/"));
         rollout.Judge(Reports.Reply(report), 2_000).IsConfirmed.ShouldBeTrue();
         rollout.Judge(Reports.Reply(report with { State = ServiceState.Exited }, Reports.Of(2, "a/")), 3_000)
             .Problems.ShouldBe([RolloutProblem.Failed]);
@@ -50,7 +50,7 @@ internal sealed class RolloutTests
     [Test]
     public void A_wait_accepts_a_successor_with_another_token_once_the_nodes_do()
     {
-        var (rollout, first) = (new Rollout(s_goal, 0), Reports.Of(1, "a/"));
+        var (rollout, first) = (new RolloutJudge(s_goal, 0), Reports.Of(1, "a/"));
         var next = first with { Process = first.Process with { Id = 2, StartedMs = 70_000 }, TimeMs = 80_000 };
         var (revoked, successor) = (ReceivedReport.Of("old", first, -20_000), Reports.Reply(next));
         rollout.Judge(successor with { Reports = [revoked, .. successor.Reports] }, 2_000)
@@ -62,14 +62,14 @@ internal sealed class RolloutTests
     public void One_old_node_prevents_a_confirmation()
     {
         var reply = Reports.Reply(Reports.Of(1, "a/"));
-        new Rollout(s_goal).Judge(reply with { Nodes = [.. reply.Nodes, (4, ReportCoverage.Unsupported)] })
+        new RolloutJudge(s_goal).Judge(reply with { Nodes = [.. reply.Nodes, (4, ReportCoverage.Unsupported)] })
             .Problems.ShouldBe([RolloutProblem.OldNodes]);
     }
 
     [TestCase(15_000, false)]
     [TestCase(16_000, true)]
     public void Old_nodes_end_a_wait_only_if_no_upgrade_has_just_ended(long nowMs, bool isFinal) =>
-        new Rollout(s_goal, 0).Judge(new([], [(0, ReportCoverage.Unsupported)]), nowMs).IsFinal.ShouldBe(isFinal);
+        new RolloutJudge(s_goal, 0).Judge(new([], [(0, ReportCoverage.Unsupported)]), nowMs).IsFinal.ShouldBe(isFinal);
 
     [TestCase(8UL, false, true, Description = "two commits in one update")]
     [TestCase(7UL, false, false, Description = "one batch")]

@@ -1,5 +1,5 @@
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Simulation.Coordination;

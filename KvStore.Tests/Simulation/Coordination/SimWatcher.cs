@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Coordination;

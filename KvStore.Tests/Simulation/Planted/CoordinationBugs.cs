@@ -7,7 +7,7 @@ internal static class CoordinationBugs
     private const string Queue = "KvStore.Core/Node/Watches/Replicas/LockQueue.cs";
     private const string FeedLog = "KvStore.Core/Node/Watches/Replicas/FeedLog.cs";
     private const string PollReader = "KvStore.Core/Node/Watches/Requests/PollReader.cs";
-    private const string PartitionCopy = "KvStore.Protocol/Watching/PartitionCopy.cs";
+    private const string PartitionCopy = "KvStore.Protocol/Client/Watching/PartitionCopy.cs";
     private const string Machine = "KvStore.Core/Node/StateMachine/";
     private const string RevokeWhenDue = "if (nowNs >= _nextDueNs && nowNs - sinceNs >= GraceNs) RevokeExpired(nowNs);";
 
@@ -16,13 +16,13 @@ internal static class CoordinationBugs
     private static PlantedBug[] Leases =>
     [
         new("holder-counts-from-reply", "a holder counts from before it sent a renewal",
-            new PlantedEdit("KvStore.Protocol/Leasing/LeaseKeeper.cs", "_schedule.OnRenewed(sentMs);", "_schedule.OnRenewed(BootClock.NowMs);"))
+            new PlantedEdit("KvStore.Protocol/Client/Leasing/LeaseKeeper.cs", "_schedule.OnRenewed(sentMs);", "_schedule.OnRenewed(BootClock.NowMs);"))
         {
             Story = "HolderTimeTests",
         },
         new("holder-counts-from-retry", "a holder counts from the first attempt of a grant, because a repeat starts no timer",
             new PlantedEdit(
-                "KvStore.Protocol/Leasing/LockWaiter.cs", "new KvLock(client, key, lease, results[0].Revision, schedule)",
+                "KvStore.Protocol/Client/Leasing/LockWaiter.cs", "new KvLock(client, key, lease, results[0].Revision, schedule)",
                 "new KvLock(client, key, lease, results[0].Revision, new LeaseSchedule((long)options.Ttl.TotalMilliseconds, BootClock.NowMs))"))
         {
             Story = "HolderTimeTests",

@@ -12,7 +12,7 @@ internal static class ServiceBugs
 
     public static IReadOnlyList<PlantedBug> All =>
     [
-        InFleet("failure-becomes-loss", NeverFalse, $"{Services}/Rollout.cs",
+        InFleet("failure-becomes-loss", NeverFalse, $"{Services}/RolloutJudge.cs",
             "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)",
             "IsRunning(received) && IsAboutLatest(received)"),
         InFleet("any-successor-ends-failure", NeverFalse, $"{Services}/Successors.cs", "passed.Follow(old)",

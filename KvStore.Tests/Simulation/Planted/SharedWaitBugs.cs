@@ -20,7 +20,7 @@ internal static class SharedWaitBugs
         Told("wait-drops-signal", NotAsleep, "_signals++;", "if (_running is not null) return;"),
         Told("wait-ignores-expiry", NotAsleep, "expiresAtMs ?? Never", "Never"),
         new("copy-shown-within-listing", "a copy has whole batches", new PlantedEdit(
-            "KvStore.Protocol/Watching/ChangesRound.cs",
+            "KvStore.Protocol/Client/Watching/ChangesRound.cs",
             "_positions.Values.All(position => position is { Feed: not 0, IsListing: false })",
             "_positions.Values.All(position => position.Feed != 0)"))
         {

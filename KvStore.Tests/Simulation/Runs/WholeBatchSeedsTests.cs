@@ -1,8 +1,8 @@
 using System.Text;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Coordination;
 using NUnit.Framework;

@@ -1,12 +1,11 @@
+using KvStore.Protocol.Links;
+
 namespace KvStore.Core.Node.Cluster.Leadership;
 
 /// <summary>Delays the return of leadership to a preferred node. Each time the node fails to keep it, the wait doubles, up to ten minutes.</summary>
 internal sealed class FailbackBackoff
 {
-    private const long FirstNs = 20_000_000_000;
-    private const long LongestNs = 600_000_000_000;
-
-    private long _waitNs = FirstNs;
+    private Backoff _waits = new(TimeSpan.FromSeconds(20), TimeSpan.FromMinutes(10));
     private long _notBeforeNs;
 
     public bool IsOver(long nowNs) => nowNs >= _notBeforeNs;
@@ -14,10 +13,8 @@ internal sealed class FailbackBackoff
     /// <summary>The node did not keep a partition. Several partitions that are lost during one wait count as one.</summary>
     public void OnLost(long nowNs)
     {
-        if (!IsOver(nowNs)) return;
-        _notBeforeNs = nowNs + _waitNs;
-        _waitNs = Math.Min(2 * _waitNs, LongestNs);
+        if (IsOver(nowNs)) _notBeforeNs = nowNs + (long)_waits.Next().TotalNanoseconds;
     }
 
-    public void OnKept() => _waitNs = FirstNs;
+    public void OnKept() => _waits.Reset();
 }

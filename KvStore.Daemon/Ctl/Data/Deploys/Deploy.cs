@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Ctl.Data.Deploys;
 /// <summary>
 /// The part of `sync --wait` around its writes: it waits for the services, and undoes a change that has failed.
 /// </summary>
-/// <param name="client">It must route, because the wait outlasts the failure of a node.</param>
+/// <param name="client">It must know all nodes, because one may fail during the wait.</param>
 /// <param name="equalsSource">Compares the keys with the source again.</param>
 internal sealed class Deploy(
     KvClient client, RolloutGoal goal, TimeSpan wait, Func<Task<bool>> equalsSource, CtlContext context)
@@ -19,7 +19,7 @@ internal sealed class Deploy(
     private readonly CtlContext _output = context.ToTheEnd();
     private readonly Stopwatch _clock = new();
 
-    /// <summary>Set by <see cref="PrepareUndoAsync"/>.</summary>
+    /// <summary>Set by <see cref="PrepareAsync"/>.</summary>
     private (Revert Revert, RolloutVerdict Before)? _undo;
 
     /// <summary>Notes the services, and for an undo the old records. Call it before the writes.</summary>
@@ -110,7 +110,7 @@ internal sealed class Deploy(
     }
 
     private string WhyKept(RolloutVerdict verdict) => _undo is null ? ""
-        : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has failed with it for good."
+        : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has finally rejected it."
         : " It is not undone, because the failure may have another cause.";
 
     /// <returns>The deploy's writes, if they have made a service fail, and may be undone. Otherwise null.</returns>

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Data.Deploys;
 /// <summary>Keeps the records that a deploy replaces, so that it can bring them back without a history.</summary>
 internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
 {
-    /// <summary>As much as a source may have.</summary>
+    /// <summary>The same limit as for the source of `sync`.</summary>
     private const long MaxBytes = 256 << 20;
 
     private readonly Dictionary<ReadOnlyMemory<byte>, ScanRecord> _old = new(KeyComparer.Instance);

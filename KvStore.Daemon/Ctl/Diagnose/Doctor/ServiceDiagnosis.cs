@@ -20,7 +20,7 @@ internal static class ServiceDiagnosis
         limit.CancelAfter(s_timeout);
         try
         {
-            return [.. Of(new ServiceCensus((await client.Admin.ServicesAsync([], limit.Token)).Reports))];
+            return [.. Of(new ServiceCensus((await client.ServicesAsync([], limit.Token)).Reports))];
         }
         catch (KvException) when (!interrupted.IsCancellationRequested)
         {

@@ -21,7 +21,7 @@ internal sealed class GlobalOptions
     private readonly Option<string?> _endpoints = Symbols.Text(
         "--endpoints", "H:P[,H:P...]",
         $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
-        + "and also accepts a kvd:// connection string. Commands that only the local node runs take only a socket from it");
+        + "and also accepts a kvd:// connection string. Local commands, such as cluster init, need a socket");
 
     private readonly Option<string?> _tokenFile = Symbols.Text(
         "--token-file", "FILE",

@@ -147,7 +147,7 @@ internal static class ChildProcess
 
         // The command has another pid, and would conclude that the watchdog is not its own.
         var variables = Variables(options.Variables, context);
-        if (Standby.OwnsWatchdog(context.Streams.Environment)) Set(variables, (Standby.WatchdogPidVariable, null));
+        if (WatchdogFeeder.OwnsWatchdog(context.Streams.Environment)) Set(variables, (WatchdogFeeder.WatchdogPidVariable, null));
         var spawn = Guard.For(
             [.. command.Words.Select(RawArguments.ToBytes)], variables, channel, DeadlineNs(options),
             input is null ? [] : [((int)input.SafeFileHandle.DangerousGetHandle(), 0)]);

@@ -1,8 +1,8 @@
 namespace KvStore.Daemon.Ctl.Services.Checks;
 
 /// <summary>
-/// The health checks of one run of a program: when the next is due, and what they have found. It has no I/O, and gets
-/// the time handed in.
+/// The health checks of one run of a program: when the next is due, and what they have found. It has no I/O, and takes
+/// the time as a parameter.
 /// </summary>
 /// <param name="retryPause">The time between two checks, until three have failed in a row.</param>
 /// <param name="slowPause">The time between two checks after that.</param>

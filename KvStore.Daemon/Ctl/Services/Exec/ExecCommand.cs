@@ -26,7 +26,7 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<string?> _identity = AgeIdentity.Option();
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait("give up if the cluster is unavailable for this long");
     private readonly Option<bool> _restart = Symbols.Flag("--restart-on-change", "run CMD as a child, and restart it when the variables have changed");
-    private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("restart CMD");
+    private readonly Option<TimeSpan?> _settle = RecordWatcher.SettleOption("restart CMD");
     private readonly Option<TimeSpan?> _stopTimeout = Symbols.Duration(
         "--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
     private readonly Option<string?> _fallback = Symbols.Text(
@@ -140,9 +140,9 @@ internal sealed class ExecCommand : CtlCommand
         ParseResult parse, ChildCommand command, ValueSupply supply, ServiceStatus status, ReportedRun run,
         CtlContext context)
     {
-        var followers = supply.Environment.Prefixes.Select(prefix =>
-            new RecordFollower(prefix, new(), parse.GetValue(_settle), status, run.Client, context, supply.Fallback));
-        await using var watches = new FollowerGroup([.. followers], context.Interrupted);
+        var watchers = supply.Environment.Prefixes.Select(prefix =>
+            new RecordWatcher(prefix, new(), parse.GetValue(_settle), status, run.Client, context, supply.Fallback));
+        await using var watches = new WatcherGroup([.. watchers], context.Interrupted);
         using var wakeup = new Wakeup();
         await using var turn = RollingOption.KeyOf(parse.GetValue(_rolling), sources: []) is { } key
             ? new TurnKeeper(key, run, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context)

@@ -13,7 +13,7 @@ internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 Clu
     public bool IsWatched { get; init; }
 
     /// <summary>
-    /// Those of all records of each prefix, also of the ones that become no variables. Null if unknown.
+    /// One for each prefix. It covers all records, not only the variables. Null if unknown.
     /// </summary>
     public RecordDigest[]? Digests { get; init; }
 }

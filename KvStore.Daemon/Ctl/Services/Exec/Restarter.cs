@@ -17,7 +17,7 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// </summary>
 /// <param name="wakeup">Is set when the turn or a check has news.</param>
 internal sealed class Restarter(
-    ChildCommand command, ValueSupply supply, FollowerGroup watches, Wakeup wakeup, ServiceReporter reporter,
+    ChildCommand command, ValueSupply supply, WatcherGroup watches, Wakeup wakeup, ServiceReporter reporter,
     CtlContext context)
 {
     /// <summary>How often the status gets the copy's new age.</summary>
@@ -184,7 +184,7 @@ internal sealed class Restarter(
         {
             using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation, wakeup.Next());
 
-            // An undo that has not settled yet spares the command its restart.
+            // Read the latest records first. The change may already be undone.
             if (Turn?.IsGranted == true)
             {
                 watches.Refresh();

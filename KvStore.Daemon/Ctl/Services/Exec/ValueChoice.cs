@@ -2,14 +2,15 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Checks;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>
-/// Decides which values a command runs with and when, and which are saved as good. It has no I/O, and gets the time
-/// handed in. <see cref="ValueState"/> has the transitions, and docs/reference/fallback-file.md the rules.
+/// Decides which values a command runs with and when, and which are saved as good. It has no I/O, and takes the time
+/// as a parameter. <see cref="ValueState"/> has the transitions, and docs/reference/fallback-file.md the rules.
 /// </summary>
 /// <param name="trial">How long the command must run before its values are proven.</param>
 /// <param name="jitter">All hosts restart together, and should not repeat that after a failure.</param>
@@ -19,8 +20,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     private const int MaxNamedKeys = 10;
     private const int ShortestPauseMs = 3_000;
     private const int LongestPauseMs = 10_000;
-    private const int FirstRewritePauseSeconds = 5;
-    private const int LongestRewritePauseSeconds = 600;
+
+    private static readonly Backoff s_rewritePauses = new(TimeSpan.FromSeconds(5), TimeSpan.FromMinutes(10));
 
     private readonly EmptyPrefixes _empty = new();
     private ValueState _state;
@@ -107,8 +108,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     }
 
     /// <summary>
-    /// Whether an end of the command is a failure. A clean one is only if it ends the trial of a command line that has
-    /// passed one with other values. Any other command may be a job, which must not be repeated.
+    /// Whether an end of the command is a failure. A clean exit in a trial is a failure if this command line has passed
+    /// a trial with other values. Any other command may be a job, which must not be repeated.
     /// </summary>
     public bool IsFailure(ChildExit exit)
     {
@@ -291,8 +292,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// </summary>
     private TimeSpan PauseAfter(int failures) => failures < Attempts
         ? TimeSpan.FromMilliseconds(jitter.Next(ShortestPauseMs, LongestPauseMs))
-        : TimeSpan.FromSeconds(
-            Math.Min(FirstRewritePauseSeconds * Math.Pow(2, failures - Attempts), LongestRewritePauseSeconds));
+        : s_rewritePauses.After(failures - Attempts);
 
     private bool RunsWith(ValueSet? values) => _run?.Values.HasVariablesOf(values) == true;
 

@@ -28,7 +28,7 @@ internal sealed record ValueSet(
 
     /// <summary>Revisions do not count.</summary>
     public bool HasRecordsOf(ValueSet other) =>
-        Records.Zip(other.Records).All(part => RecordFollower.HaveEqualValues(part.First, part.Second));
+        Records.Zip(other.Records).All(part => RecordWatcher.HaveEqualValues(part.First, part.Second));
 
     public string NamesChangedSince(ValueSet before)
     {
@@ -41,7 +41,7 @@ internal sealed record ValueSet(
     {
         var own = ByKey();
         return records.SelectMany(part => part)
-            .Where(record => !own[record.Key].Any(old => RecordFollower.HaveEqualValues(old, record)));
+            .Where(record => !own[record.Key].Any(old => RecordWatcher.HaveEqualValues(old, record)));
     }
 
     /// <summary>Whether one of these records has another revision here.</summary>

@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 
 /// <summary>
 /// Lets the instances of a service stop for a change one at a time (docs/decisions/056-rolling-restarts.md). It has no
-/// I/O, and gets the time since the host's boot handed in.
+/// I/O, and takes the time since the host's boot as a parameter.
 /// </summary>
 /// <param name="trial">How long a healthy holder keeps the turn.</param>
 internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random jitter)

@@ -2,7 +2,7 @@ using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 

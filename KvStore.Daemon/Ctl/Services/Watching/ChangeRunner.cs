@@ -17,7 +17,7 @@ namespace KvStore.Daemon.Ctl.Services.Watching;
 /// <param name="turn">Null without --rolling.</param>
 /// <param name="wakeup">Is set when the turn has news.</param>
 internal sealed class ChangeRunner(
-    ChildCommand command, FollowerGroup watch, TurnKeeper? turn, Wakeup wakeup, ServiceReporter reporter,
+    ChildCommand command, WatcherGroup watch, TurnKeeper? turn, Wakeup wakeup, ServiceReporter reporter,
     CtlContext context)
 {
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";

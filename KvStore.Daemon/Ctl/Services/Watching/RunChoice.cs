@@ -8,8 +8,8 @@ using KvStore.Protocol.Services;
 namespace KvStore.Daemon.Ctl.Services.Watching;
 
 /// <summary>
-/// Decides when the command of a watch runs: until it has succeeded with the latest records. It has no I/O, and gets
-/// the time handed in.
+/// Decides when the command of a watch runs: until it has succeeded with the latest records. It has no I/O, and takes
+/// the time as a parameter.
 /// </summary>
 internal sealed class RunChoice
 {
@@ -89,7 +89,7 @@ internal sealed class RunChoice
     public void OnRecords(IEnumerable<ScanRecord> records, bool isStale, TimeSpan now)
     {
         (_latest, _isStale) = (new Copy(records, RecordDigest.Of(records)), isStale);
-        _differs = _tried is not null && !RecordFollower.HaveEqualValues(_tried.Records, records);
+        _differs = _tried is not null && !RecordWatcher.HaveEqualValues(_tried.Records, records);
         if (_phase == Phase.Running) Due = _differs ? Due ?? now + s_stallTime : null;
         else if (_phase == Phase.Pausing && _differs) (_phase, Due) = (Phase.Due, null);
     }

@@ -21,7 +21,7 @@ internal sealed class WatchCommand : CtlCommand
     private readonly Option<bool> _key = Symbols.Flag("--key", "watch only the key that equals PREFIX");
     private readonly Option<bool> _keysOnly = Symbols.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
-    private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
+    private readonly Option<TimeSpan?> _settle = RecordWatcher.SettleOption("run CMD");
     private readonly Option<string?> _rolling = RollingOption.Create("after a change, run CMD");
     private readonly Option<PastRevision?> _from =
         PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
@@ -85,8 +85,8 @@ internal sealed class WatchCommand : CtlCommand
         {
             var found = command.Checked(context.Streams.Environment);
             using var status = new ServiceStatus(context);
-            await using var watch = new FollowerGroup(
-                [new RecordFollower(prefix, options, settle, status, run.Client, context)], context.Interrupted);
+            await using var watch = new WatcherGroup(
+                [new RecordWatcher(prefix, options, settle, status, run.Client, context)], context.Interrupted);
             using var wakeup = new Wakeup();
             await using var turn =
                 turnKey is null ? null : new TurnKeeper(turnKey, run, TimeSpan.Zero, wakeup.Set, context);

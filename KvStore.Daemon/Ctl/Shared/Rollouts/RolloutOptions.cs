@@ -11,7 +11,7 @@ internal sealed class RolloutOptions
     private readonly Option<long?> _min =
         Symbols.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
     private readonly Option<string[]> _names =
-        Symbols.Repeated("--service", "NAME", "judge and count only this unit, or this program outside a unit");
+        Symbols.Repeated("--service", "NAME", "evaluate and count only this unit, or this program outside a unit");
     private readonly Option<bool> _ignoreLost =
         Symbols.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
 

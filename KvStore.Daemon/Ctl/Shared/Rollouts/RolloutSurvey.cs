@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Leasing;
+using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Shared.Rollouts;
 
-/// <summary>Feeds a <see cref="Rollout"/> with the nodes' reports, and with a watch of each judged source.</summary>
+/// <summary>Feeds a <see cref="RolloutJudge"/> with the nodes' reports, and with a watch of each judged source.</summary>
 /// <param name="waits">Whether only reports from now on confirm.</param>
 internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool waits, CancellationToken interrupted)
     : IAsyncDisposable
@@ -16,7 +16,7 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _gate = new();
-    private readonly Rollout _rollout = new(goal, waits ? BootClock.NowMs : null);
+    private readonly RolloutJudge _rollout = new(goal, waits ? BootClock.NowMs : null);
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
     private readonly List<Task> _watches = [];
 
@@ -47,7 +47,7 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
     {
         if (_watches.Find(watch => watch.IsFaulted) is { } ended) await ended;
         var (askedMs, reply) = (BootClock.NowMs, new ServicesReply([], []));
-        var failure = await OutageOfAsync(async () => reply = await client.Admin.ServicesAsync(goal.Prefix, interrupted));
+        var failure = await OutageOfAsync(async () => reply = await client.ServicesAsync(goal.Prefix, interrupted));
         IReadOnlyList<ServiceSource> unread;
         lock (_gate)
         {

@@ -1,9 +1,9 @@
 using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 
 namespace KvStore.Tests.Daemon.Ctl.Documents;
 

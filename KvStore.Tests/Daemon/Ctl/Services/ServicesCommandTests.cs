@@ -59,7 +59,7 @@ internal sealed class ServicesCommandTests
     public void A_confirmation_warns_of_a_service_that_it_does_not_cover()
     {
         var stopped = Reports.Reply(Reports.Of(2, "a/") with { State = ServiceState.Stopped }).Shifted(-60_000);
-        var verdict = new Rollout(new([])).Judge(ServicesReply.Merge([Reports.Reply(Reports.Of(1, "a/")), stopped]));
+        var verdict = new RolloutJudge(new([])).Judge(ServicesReply.Merge([Reports.Reply(Reports.Of(1, "a/")), stopped]));
         verdict.IsConfirmed.ShouldBeTrue();
         new ServicesDocument(verdict, NodeNames.Numbers).Text().ShouldContain("Warning: 1 service has stopped");
     }

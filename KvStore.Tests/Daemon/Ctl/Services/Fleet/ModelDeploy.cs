@@ -15,7 +15,7 @@ internal sealed class ModelDeploy
     public ModelDeploy(FleetWorld world, IReadOnlyList<ModelUnit> units, Action write)
     {
         var goal = new RolloutGoal(FleetWorld.Source.Prefix);
-        var before = new Rollout(goal);
+        var before = new RolloutJudge(goal);
         before.OnReply(world.Reports(), world.NowMs);
         before.OnRead(FleetWorld.Source, RecordDigest.Of([world.Latest]));
         write();

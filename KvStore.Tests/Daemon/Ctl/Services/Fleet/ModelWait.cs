@@ -10,7 +10,7 @@ internal sealed class ModelWait(FleetWorld world, IReadOnlyList<ModelUnit> units
 {
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(ServiceReport.SilentAfterMs);
 
-    private readonly Rollout _rollout = new(goal, world.NowMs);
+    private readonly RolloutJudge _rollout = new(goal, world.NowMs);
     private readonly int _firstVersion = world.Versions.Count - 1;
 
     /// <summary>

@@ -7,7 +7,7 @@ namespace KvStore.Protocol.Services;
 /// nodes' answers and the records' digests, and has no clock and no I/O. Times are those of one monotonic clock.
 /// </summary>
 /// <param name="waitBeganMs">Only later reports confirm. Null if the last reports do.</param>
-internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
+internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
 {
     /// <summary>
     /// The time that a service manager gets to restart a failed service, before the failure ends a wait.
@@ -17,7 +17,7 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
     /// <summary>The last report of each process. It stays when its nodes restart or stop answering.</summary>
     private readonly Dictionary<(string, ulong), ReceivedReport> _reports = [];
 
-    /// <summary>A confirmation outlasts the trial of a later change. Otherwise a busy prefix would never get one.</summary>
+    /// <summary>A confirmation outlasts the trial of a later change. Otherwise a busy prefix gets none.</summary>
     private readonly HashSet<(string, ulong)> _confirmed = [];
 
     /// <summary>Those during the wait. The nodes forget one as soon as its successor has crashed, too.</summary>
@@ -144,7 +144,8 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         if (nodes.Contains(ReportCoverage.Unsupported)) yield return RolloutProblem.OldNodes;
         else if (nodes.Count(node => node != ReportCoverage.Missing) <= half) yield return RolloutProblem.NoMajority;
         else if (nodes.Contains(ReportCoverage.Dropping)) yield return RolloutProblem.ReportsDropped;
-        else if (nodes.Count(node => node == ReportCoverage.Complete) <= half) yield return RolloutProblem.NodesStarting;
+        else if (nodes.Count(node => node == ReportCoverage.Complete) <= half)
+            yield return RolloutProblem.NodesStarting;
         if (_reply.IsRestricted) yield return RolloutProblem.Restricted;
         if (UnreadSources.Count > 0) yield return RolloutProblem.RecordsUnread;
     }
@@ -162,7 +163,7 @@ internal sealed class Rollout(RolloutGoal goal, long? waitBeganMs = null)
         var report => report.State,
     };
 
-    /// <summary>A recent stop counts, too. Otherwise a service could hide between its stop and its next start.</summary>
+    /// <summary>A recent stop counts, too. Otherwise a service could hide between a stop and a start.</summary>
     private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed, bool isRestarted) =>
         (received.IsRecent(_nowMs), received.Report.State) switch
         {

@@ -1,4 +1,4 @@
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>The holder's side of a lease. <see cref="Client.KvLock"/> documents the members.</summary>
 internal interface IHeldLease : IAsyncDisposable

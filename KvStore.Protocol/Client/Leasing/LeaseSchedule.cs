@@ -1,4 +1,4 @@
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>The holder's timing of a lease, without I/O. Times are in milliseconds of the <see cref="BootClock"/>.</summary>
 /// <remarks>

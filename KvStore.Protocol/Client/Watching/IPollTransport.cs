@@ -1,7 +1,6 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>Carries the polls of a watch: over a client's connections, or within a node that watches for an HTTP request.</summary>
 internal interface IPollTransport

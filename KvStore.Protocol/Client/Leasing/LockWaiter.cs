@@ -1,9 +1,8 @@
 using System.Net;
 using System.Text;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>Acquires a lock: one batch grants a lease and puts the key if it is absent. Between attempts, it watches the key.</summary>
 internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, LockOptions options)

@@ -1,10 +1,10 @@
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Protocol.Watching;
+namespace KvStore.Tests.Protocol.Client.Watching;
 
 public sealed class WatchRefusalTests
 {

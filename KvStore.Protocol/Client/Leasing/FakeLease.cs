@@ -1,6 +1,4 @@
-using KvStore.Protocol.Client;
-
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>A lease without a cluster, for an application's unit tests. It lasts until it is lost or revoked.</summary>
 internal sealed class FakeLease(ReadOnlyMemory<byte> name, CancellationToken lost) : IHeldLease

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>A monotonic clock that advances while the host is suspended, as the clocks of the nodes do.</summary>
 internal static partial class BootClock

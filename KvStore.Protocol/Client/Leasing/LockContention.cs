@@ -1,4 +1,4 @@
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>Remembers the last lock for which a client had to wait, for the next few acquisitions. Any thread.</summary>
 /// <remarks>

@@ -1,8 +1,7 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>
 /// The client's side of a watch, without I/O: it takes replies, failures and the time, and returns polls and updates. It keeps one poll at each node, for the

@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Ctl.Framework.Children;
 /// Does for a service manager what the command would, while none runs: it feeds the watchdog, and survives the SIGHUP
 /// of a reload. A running command must feed the watchdog itself, so that a hang is noticed.
 /// </summary>
-internal sealed class Standby : IDisposable
+internal sealed class WatchdogFeeder : IDisposable
 {
     public const string WatchdogPidVariable = "WATCHDOG_PID";
 
@@ -18,7 +18,7 @@ internal sealed class Standby : IDisposable
     private readonly Timer? _watchdog;
     private readonly PosixSignalRegistration? _reload;
 
-    public Standby(Func<string, string?> environment)
+    public WatchdogFeeder(Func<string, string?> environment)
     {
         _systemd = NotifySocket.Open(environment(NotifySocket.Variable));
 

@@ -5,12 +5,12 @@ using KvStore.Protocol.Client;
 namespace KvStore.Daemon.Ctl.Services.Watching;
 
 /// <summary>The watches on which a command depends. It notices the end of one even while the command runs.</summary>
-internal sealed class FollowerGroup : IAsyncDisposable
+internal sealed class WatcherGroup : IAsyncDisposable
 {
     /// <summary>The caller looks at all records after each update, so a flood of rewrites is thinned out.</summary>
     private static readonly TimeSpan s_rewritePause = TimeSpan.FromMilliseconds(200);
 
-    private readonly IReadOnlyList<RecordFollower> _followers;
+    private readonly IReadOnlyList<RecordWatcher> _watchers;
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
     private readonly CancellationTokenSource _failed = new();
     private readonly CancellationToken _interrupted;
@@ -22,11 +22,11 @@ internal sealed class FollowerGroup : IAsyncDisposable
     /// <summary>How many changes of keys or values <see cref="Copies"/> include.</summary>
     private long _changeCount;
 
-    /// <param name="followers">The group disposes them.</param>
-    public FollowerGroup(IReadOnlyList<RecordFollower> followers, CancellationToken interrupted)
+    /// <param name="watchers">The group disposes them.</param>
+    public WatcherGroup(IReadOnlyList<RecordWatcher> watchers, CancellationToken interrupted)
     {
-        (_followers, _withoutCopy, _interrupted) = (followers, followers.Count, interrupted);
-        _forwarding = Task.WhenAll(followers.Select(ForwardAsync).Concat(followers.Select(ForwardOthersAsync)));
+        (_watchers, _withoutCopy, _interrupted) = (watchers, watchers.Count, interrupted);
+        _forwarding = Task.WhenAll(watchers.Select(ForwardAsync).Concat(watchers.Select(ForwardOthersAsync)));
     }
 
     /// <summary>
@@ -69,12 +69,12 @@ internal sealed class FollowerGroup : IAsyncDisposable
 
     public void ShowProgress(string progress)
     {
-        foreach (var follower in _followers) follower.ShowProgress(progress);
+        foreach (var watcher in _watchers) watcher.ShowProgress(progress);
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var follower in _followers) await follower.DisposeAsync();
+        foreach (var watcher in _watchers) await watcher.DisposeAsync();
         await _forwarding;
         _failed.Dispose();
     }
@@ -82,27 +82,27 @@ internal sealed class FollowerGroup : IAsyncDisposable
     private bool TakeCopies(bool takesChanges)
     {
         if (Volatile.Read(ref _withoutCopy) > 0) return false;
-        var latest = _followers.Select(follower => follower.Latest).ToList();
+        var latest = _watchers.Select(watcher => watcher.Latest).ToList();
         var changeCount = latest.Sum(each => each.Changes);
         if (!takesChanges && changeCount != _changeCount) return false;
         (Copies, _changeCount) = (latest.ConvertAll(each => each.Copy), changeCount);
         return true;
     }
 
-    private async Task ForwardOthersAsync(RecordFollower follower)
+    private async Task ForwardOthersAsync(RecordWatcher watcher)
     {
-        await foreach (var _ in follower.OtherUpdates.ReadAllAsync())
+        await foreach (var _ in watcher.OtherUpdates.ReadAllAsync())
         {
             _changes.Writer.TryWrite(true);
             await Task.Delay(s_rewritePause, Failed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private async Task ForwardAsync(RecordFollower follower)
+    private async Task ForwardAsync(RecordWatcher watcher)
     {
         try
         {
-            for (var isFirst = true; await follower.AwaitChangeAsync(Timeout.InfiniteTimeSpan); isFirst = false)
+            for (var isFirst = true; await watcher.AwaitChangeAsync(Timeout.InfiniteTimeSpan); isFirst = false)
             {
                 if (Interlocked.Add(ref _withoutCopy, isFirst ? -1 : 0) > 0) continue;
                 Volatile.Write(ref _hasSettled, true);

@@ -1,9 +1,8 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Leasing;
+namespace KvStore.Protocol.Client.Leasing;
 
 /// <summary>Renews a lease by its <see cref="LeaseSchedule"/>, and tells when it is lost. Any thread.</summary>
 internal sealed class LeaseKeeper : IHeldLease

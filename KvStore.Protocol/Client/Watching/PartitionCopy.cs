@@ -1,8 +1,7 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>
 /// One partition's part of a <see cref="WatchCopy"/>. It applies changes and expiries. It collects a listing aside, and applies the difference when the

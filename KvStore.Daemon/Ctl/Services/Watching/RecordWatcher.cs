@@ -9,8 +9,10 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Services.Watching;
 
-/// <summary>Keeps a copy of watched records in the background, and tells one caller when keys or values have changed and settled.</summary>
-internal sealed class RecordFollower : IAsyncDisposable
+/// <summary>
+/// Keeps a copy of watched records in the background, and tells one caller when their changes have settled.
+/// </summary>
+internal sealed class RecordWatcher : IAsyncDisposable
 {
     /// <summary>Records that never stop changing delay the caller by at most this many times the settle time.</summary>
     private const int SettlesAtMost = 10;
@@ -20,7 +22,7 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     private static readonly TimeSpan s_connectPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Holds a signal while keys or values have changed. It is completed with the failure that ends the watch.</summary>
+    /// <summary>Signals a change of keys or values. It is completed with the failure that ends the watch.</summary>
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
 
     private readonly Channel<bool> _otherUpdates = Channel.CreateBounded<bool>(1);
@@ -41,7 +43,7 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     /// <param name="settle">How long the records must stay unchanged: the value of <see cref="SettleOption"/>.</param>
     /// <param name="fallback">With one, a retired cluster key and the refusal of a new cluster are outages.</param>
-    public RecordFollower(
+    public RecordWatcher(
         byte[] prefix, WatchOptions options, TimeSpan? settle, ServiceStatus status, SharedClient client,
         CtlContext context, FallbackFile? fallback = null)
     {
@@ -68,7 +70,8 @@ internal sealed class RecordFollower : IAsyncDisposable
 
     /// <param name="action">What follows a change.</param>
     public static Option<TimeSpan?> SettleOption(string action) => Symbols.Word<TimeSpan?>(
-        "--settle", "DURATION", $"{action} when nothing has changed for this long, or {SettlesAtMost} times as long after a change "
+        "--settle", "DURATION",
+        $"{action} after this long without a change; wait at most {SettlesAtMost} times as long "
         + $"(default: {DurationText.Format(UsualSettleMs)})", "0, or a duration up to 1h such as 200ms or 5s",
         (string word, out TimeSpan? value) =>
         {
@@ -79,14 +82,16 @@ internal sealed class RecordFollower : IAsyncDisposable
         otherwise: null);
 
     /// <summary>A new revision, expiry or lease alone is no change.</summary>
-    public static bool HaveEqualValues(ScanRecord? a, ScanRecord? b) => a is { } first && b is { } second && first.Value.Span.SequenceEqual(second.Value.Span);
+    public static bool HaveEqualValues(ScanRecord? a, ScanRecord? b) =>
+        a is { } first && b is { } second && first.Value.Span.SequenceEqual(second.Value.Span);
 
     /// <summary>Whether two lists in key order have the same keys and values.</summary>
     public static bool HaveEqualValues(IEnumerable<ScanRecord> a, IEnumerable<ScanRecord> b) => a.SequenceEqual(
         b,
         EqualityComparer<ScanRecord>.Create((x, y) => x.Key.Span.SequenceEqual(y.Key.Span) && HaveEqualValues(x, y)));
 
-    /// <summary>Waits for the first copy, or for a change and then until the records have settled. Returns false if none comes in time.</summary>
+    /// <summary>Waits for the first copy, or for a change and then until the records have settled.</summary>
+    /// <returns>False if none comes in time.</returns>
     /// <exception cref="KvException">The watch has ended.</exception>
     public async Task<bool> AwaitChangeAsync(TimeSpan time, CancellationToken cancellation = default)
     {
@@ -124,13 +129,17 @@ internal sealed class RecordFollower : IAsyncDisposable
         {
             return await _changes.Reader.WaitToReadAsync(limit.Token) && _changes.Reader.TryRead(out _);
         }
-        catch (OperationCanceledException) when (!_context.Interrupted.IsCancellationRequested && !cancellation.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (!_context.Interrupted.IsCancellationRequested && !cancellation.IsCancellationRequested)
         {
             return false;
         }
     }
 
-    /// <summary>Keeps <see cref="_latest"/> current. It waits for the cluster without a limit, because a service may start first.</summary>
+    /// <summary>
+    /// Keeps <see cref="_latest"/> current. It waits for the cluster without a limit, because a service may start
+    /// first.
+    /// </summary>
     private async Task FollowAsync(SharedClient shared, byte[] prefix, WatchOptions options, CancellationToken stop)
     {
         try
@@ -173,7 +182,9 @@ internal sealed class RecordFollower : IAsyncDisposable
         lock (_gate) (_latest, _changeCount) = (update, _changeCount + (isChange ? 1 : 0));
         if (update.StaleReason != before?.StaleReason)
         {
-            _context.Say(update.IsStale ? $"kvctl: the watch is stale: {update.StaleReason}" : "kvctl: the watch is current again");
+            _context.Say(update.IsStale
+                ? $"kvctl: the watch is stale: {update.StaleReason}"
+                : "kvctl: the watch is current again");
             ShowProgress(null);
         }
 

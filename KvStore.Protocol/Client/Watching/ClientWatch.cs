@@ -1,9 +1,8 @@
 using System.Runtime.CompilerServices;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>The watch of a client. It runs one <see cref="Watcher"/> for each cluster that answers at the client's addresses.</summary>
 /// <remarks>

@@ -1,9 +1,8 @@
 using System.Collections.Immutable;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>The records of a watch, and the events that have changed them since the last update.</summary>
 internal sealed class WatchCopy

@@ -1,9 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>Runs a <see cref="WatchState"/> over a <see cref="IPollTransport"/>.</summary>
 internal static class Watcher

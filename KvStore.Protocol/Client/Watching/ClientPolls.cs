@@ -1,7 +1,6 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>Carries polls over the connections of a client, to one cluster.</summary>
 internal sealed class ClientPolls(KvClient client, TopologyReply topology) : IPollTransport

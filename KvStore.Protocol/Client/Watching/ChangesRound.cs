@@ -1,8 +1,7 @@
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Watching;
+namespace KvStore.Protocol.Client.Watching;
 
 /// <summary>
 /// Asks the primaries for what follows the positions of a reader that keeps the copy itself. It keeps only the last
