@@ -55,12 +55,14 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
     public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
 
-    /// <summary>Waits until <see cref="Primaries.AreBalanced"/>.</summary>
-    public async Task WaitForBalanceAsync(TimeSpan? within = null)
+    /// <inheritdoc cref="Primaries.AreBalanced"/>
+    public async Task<bool> IsBalancedAsync()
     {
         await using var client = await KvClient.ConnectAsync(Nodes[0].LocalSocket);
-        await Eventually.HoldsAsync(async () => Primaries.AreBalanced(await client.Admin.TopologyAsync()), within);
+        return Primaries.AreBalanced(await client.Admin.TopologyAsync());
     }
+
+    public Task WaitForBalanceAsync() => Eventually.HoldsAsync(IsBalancedAsync);
 
     /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>
     /// <param name="sockets">The local sockets of running nodes.</param>

@@ -20,22 +20,19 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
     private readonly byte[] _value = RandomNumberGenerator.GetBytes(valueBytes);
     private readonly List<Round> _rounds = [];
 
-    /// <summary>
-    /// 0.4.0 takes a burst for a slow disk, and each failback then waits twice as long. The keys of the etcd listener
-    /// have one primary, so the place of the others does not matter.
-    /// </summary>
-    private bool OldAwaitsBalance => listener != "etcd";
+    private WriterGroup? _oldWriter;
+
+    private int FirstCount => Math.Min(4000, 24_000_000 / valueBytes);
 
     /// <summary>Returns the time of this build over that of 0.4.0, or null if a burst has failed.</summary>
     public async Task<double?> RunAsync(OpenCluster baseline, OpenCluster current, CancellationToken stop)
     {
-        using var oldWriter = await WriterGroup.ConnectAsync(listener, baseline.Targets);
         using var writer = await WriterGroup.ConnectAsync(listener, current.Targets);
         using var locks = await ListenerLocks.HoldAsync(writer);
-        var (count, maxCount) = (Math.Min(4000, 24_000_000 / valueBytes), MaxBytes / valueBytes);
+        var (count, maxCount) = (FirstCount, MaxBytes / valueBytes);
         for (var (attempt, full) = (0, 0); attempt < MaxAttempts && full < Rounds; attempt++)
         {
-            var (old, _) = await SendAsync(baseline, oldWriter, count, OldAwaitsBalance, stop);
+            var old = await SendToBaselineAsync(baseline, count, stop);
             if (old.Failures > 0) maxCount = Math.Max(1, Math.Min(count * 3 / 4, count - old.Failures));
             else if (old.Seconds <= MaxSeconds)
             {
@@ -47,11 +44,34 @@ internal sealed class BurstScene(Checks checks, string name, string listener, in
             count = Math.Clamp((int)(count * AimedSeconds / old.Seconds), 1, maxCount);
         }
 
+        _oldWriter?.Dispose();
         var losses = await locks.EndAsync();
         checks.Check($"{name}: no lock is lost", losses.Count == 0, string.Join("; ", losses));
         if (_rounds.Count >= Rounds) return Judge();
         checks.Check($"{name}: 0.4.0 serves {Rounds} bursts", false);
         return null;
+    }
+
+    /// <summary>
+    /// 0.4.0 can take a burst for a slow disk, and then doubles its wait before each failback, up to ten minutes. Only
+    /// a restart resets that wait. The keys of the etcd listener have one primary, so they need no balance.
+    /// </summary>
+    private async Task<PutLoad> SendToBaselineAsync(OpenCluster baseline, int count, CancellationToken stop)
+    {
+        if (listener != "etcd" && !await baseline.IsBalancedAsync())
+        {
+            checks.Log($"{name}: 0.4.0 has moved primaries, and restarts");
+            _oldWriter?.Dispose();
+            baseline.Restart();
+            await baseline.RestAsync(stop);
+            _oldWriter = await WriterGroup.ConnectAsync(listener, baseline.Targets);
+
+            // New processes and connections would make the next burst slower.
+            await SendAsync(baseline, _oldWriter, FirstCount, awaitsBalance: true, stop);
+        }
+
+        _oldWriter ??= await WriterGroup.ConnectAsync(listener, baseline.Targets);
+        return (await SendAsync(baseline, _oldWriter, count, awaitsBalance: false, stop)).Puts;
     }
 
     /// <summary>Also returns the cluster's status, unless it is healthy.</summary>

@@ -9,9 +9,6 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
 {
     public IEnumerable<Target> Targets => cluster.Nodes.Select(node => new Target(node));
 
-    /// <summary>How long the primaries may take to return to their preferred nodes; null for the default.</summary>
-    public TimeSpan? BalanceTimeout { get; set; }
-
     private double CpuSeconds => cluster.Nodes.Sum(node => ProcessClock.CpuSeconds(node.Id));
 
     /// <param name="network">Null for loopback and this machine's disk.</param>
@@ -41,12 +38,20 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
 
     public ProcessResult Status() => cluster.Operate("cluster", "status");
 
+    public Task<bool> IsBalancedAsync() => cluster.IsBalancedAsync();
+
+    public void Restart()
+    {
+        cluster.Nodes.ForEach(node => node.Stop());
+        KvdProcess.Start(cluster.Nodes);
+    }
+
     /// <summary>Waits for health and balance, and for up to ten seconds until the flushes have ended.</summary>
     public async Task RestAsync(CancellationToken stop, bool awaitsBalance = true)
     {
         const double intervalSeconds = 0.25, idleShare = 0.1;
         cluster.Done("cluster", "status", "--wait", "90s");
-        if (awaitsBalance) await cluster.WaitForBalanceAsync(BalanceTimeout);
+        if (awaitsBalance) await cluster.WaitForBalanceAsync();
         using var samples = new PeriodicTimer(TimeSpan.FromSeconds(intervalSeconds));
         for (var waited = 0.0; waited < 10; waited += intervalSeconds)
         {

@@ -92,9 +92,6 @@ internal sealed class OverloadPart : IPart
             var network = scenes.Key.profile is null ? null : await _network.Value;
             using var baseline = await OpenCluster.StartAsync(Baseline, network);
             using var current = await OpenCluster.StartAsync(KvdBinary.Path, network);
-
-            // After each burst, 0.4.0 doubles the wait before a failback, up to ten minutes.
-            baseline.BalanceTimeout = TimeSpan.FromMinutes(11);
             await Task.WhenAll(baseline.RestAsync(stop), current.RestAsync(stop));
             Array.ForEach([baseline, current], cluster => cluster.Use(scenes.Key.profile ?? Profile.Instant));
             foreach (var scene in scenes)
