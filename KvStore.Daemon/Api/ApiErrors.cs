@@ -18,8 +18,8 @@ internal static class ApiErrors
         (403, "the token does not allow the request, or a web page of another origin has sent it"),
         (404, "the key or the route does not exist"),
         (405, "the route has no such method"),
-        (409, "the lease is gone or has another hash tag, the value is not a number, "
-            + "or the idempotency key belongs to another request, or has expired with an unknown outcome"),
+        (409, "the lease is gone, or its hash tag differs from the key's. Or a counter is not a number. "
+            + "Or the idempotency key belongs to another request, or has expired with an unknown outcome"),
         (412, "the condition does not hold, or the lock is held by another client"),
         (413, "the request exceeds a limit"),
         (421, "the node does not know the name in the Host header, and the request has no token"),

@@ -155,7 +155,7 @@ internal static class DaemonCommands
         };
         var insecure = Symbols.Flag("--insecure", "allow an address other than loopback, although the cluster has no TLS and no tokens");
         var json = Symbols.Flag("--json", "when the cluster is ready, print its endpoints as one line of JSON, for test fixtures");
-        var etcd = Symbols.Flag("--etcd", "also serve etcd's API, 3 ports above each node's address");
+        var etcd = Symbols.Flag("--etcd", "also serve etcd's API, on each node's port plus 3");
         var command = new ToolCommand("dev", "run a local development cluster in one process", "kvd dev\nkvd dev --listen 127.0.0.1:0 --json")
         {
             nodes, directory, listen, insecure, etcd, json,

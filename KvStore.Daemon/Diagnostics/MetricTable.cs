@@ -52,7 +52,9 @@ internal static class MetricTable
         Gauge("kvd_clock_skew_seconds", "How far this node's clock is ahead of the cluster time.", s => s.Report.SkewMs / 1e3),
         Gauge("kvd_expiry_delay_seconds", "How late new records may expire, because the log's time is ahead or clocks disagree; 0 if on time.",
             s => s.Report.ExpiryDelayMs / 1e3),
-        Gauge("kvd_rolled_back_nodes", "Nodes that took part on an old copy of their data, until an operator acknowledges it.", s => s.Report.RolledBack.Count),
+        Gauge("kvd_rolled_back_nodes",
+            "Nodes that took part on an old copy of their data, until 'kvctl cluster acknowledge' clears them.",
+            s => s.Report.RolledBack.Count),
         Gauge("kvd_awaiting_admission", "1 while this node runs on a cloned directory and waits to be admitted.",
             s => OneIf(s.Report.State == NodeState.Cloned)),
     ];
@@ -87,11 +89,12 @@ internal static class MetricTable
         Gauge("kvd_detached_writes", "Fast writes that only this node has, and that wait to be merged.", s => s.Counters.DetachedWrites),
         Gauge("kvd_detached_bytes", "Bytes of fast writes that only this node has.", s => s.Counters.DetachedBytes),
         Gauge("kvd_detached_oldest_seconds", "Age of the oldest write that waits to be merged; 0 if none.", s => s.Report.DetachedOldestMs / 1e3),
-        Counter("kvd_detached_taken_total", "Fast writes that became detached on this node.", ["cause"],
+        Counter("kvd_detached_taken_total", "Fast writes that this node has kept to merge later.", ["cause"],
             s => [new(s.Totals.Sum(c => c.DetachedTaken), "cut_off"), new(s.Totals.Sum(c => c.Salvaged), "salvaged")]),
         Counter("kvd_fast_writes_cut_total", "Deprecated: the same as kvd_detached_taken_total with the cause salvaged. These writes are merged, not lost.",
             s => s.Totals.Sum(c => c.Salvaged)),
-        Counter("kvd_merges_total", "Merges that this node decided as a primary, by result.", ["result"], s =>
+        Counter("kvd_merges_total",
+            "Unreplicated fast writes that this node, as primary, was asked to merge.", ["result"], s =>
         [
             new(s.Totals.Sum(c => c.Merged), "merged"), new(s.Totals.Sum(c => c.Superseded), "superseded"), new(s.Totals.Sum(c => c.Repeated), "repeat"),
         ]),
@@ -106,7 +109,9 @@ internal static class MetricTable
             s => s.Totals.Sum(c => c.DifferentReplicas)),
         Gauge("kvd_not_compared_seconds", "Longest time without a successful scrub, over the partitions that this node leads.",
             s => s.Counters.NotComparedForNs / 1e9),
-        Gauge("kvd_floor_age_seconds", "Longest time that tombstones have waited for the GC horizon of a partition led by this node. See kvctl gc why.",
+        Gauge("kvd_floor_age_seconds",
+            "Longest time that tombstones have waited for garbage collection in a partition led by this node. "
+            + "See kvctl gc why.",
             s => s.Counters.GcHorizonAgeNs / 1e9),
         Gauge("kvd_snapshot_newest_timestamp_seconds", "Start time of the newest nightly snapshot on this host, since the Unix epoch.",
             s => (s.NewestSnapshot - DateTime.UnixEpoch)?.TotalSeconds),
@@ -114,7 +119,8 @@ internal static class MetricTable
             "Time of the newest usable restore point, since the Unix epoch, or 0. Only on a host with increments.",
             s => s.Backup.HasIncrements ? s.Backup.TimeMs / 1000.0 : null),
         Gauge("kvd_backup_copy_timestamp_seconds",
-            "Time of the last successful copy of backups, since the Unix epoch, or 0. Only on a host with a remote.",
+            "Time of the last successful copy of backups, since the Unix epoch, or 0. "
+            + "Only on a host that uploads backups.",
             s => s.Backup.Copy?.TimeMs / 1000.0),
         Gauge("kvd_backup_problem",
             "1 if this host's restore points are missing, corrupt, unreadable or dated in the future.",
@@ -131,7 +137,7 @@ internal static class MetricTable
             counts => counts.Requests),
         TokenCounter(
             "kvd_token_errors_total",
-            "Those of them that have failed. A failed condition and an absent key do not count.",
+            "Clients' requests to this node that have failed. A failed condition and an absent key do not count.",
             counts => counts.Errors),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),
@@ -149,12 +155,14 @@ internal static class MetricTable
             s => s.Totals.Sum(c => c.WatchGaps)),
         Gauge("kvd_services",
             "Processes of services by the state that they last reported: trial, current, behind, rejected, stopped or "
-            + "exited. A running one is silent after 15 s without a report. Each node counts all of the cluster's.",
+            + "exited. A running process counts as silent after 15 s without a report. "
+            + "Each node counts the whole cluster's processes.",
             ["state"], s => Enum.GetValues<ServiceState>()
                 .Select(state => new Series(s.Services.In(state).Count(), $"{state}".ToLowerInvariant()))),
         Gauge("kvd_services_unsaved", "Services that reported within 15 s that they cannot write their fallback files.",
             s => s.Services.Unsaved.Count()),
-        Gauge("kvd_services_stalled", "Services of 'kvctl watch' whose command has held back a change for a minute.",
+        Gauge("kvd_services_stalled",
+            "Services of 'kvctl watch' whose command is still running a minute after a later change.",
             s => s.Services.Stalled.Count()),
         Gauge("kvd_leases", "Leases, including those of locks, in the partitions that this node leads.", s => s.Counters.Leases),
         Gauge("kvd_system_bytes", "Bytes of the histories, the conflict journal and long-lived idempotency ids in the partitions that this node leads.",
@@ -165,7 +173,9 @@ internal static class MetricTable
                 new Series(s.Report.Usage.JournalBytes, "conflicts"),
                 new Series(s.Report.Usage.IdBytes, "ids"),
             ]),
-        Gauge("kvd_limit_warnings", "Limits on leases, history, conflicts or ids that partitions led by this node are near.",
+        Gauge("kvd_limit_warnings",
+            "Nearly reached limits on leases, history, conflicts or idempotency ids, in the partitions that this node "
+            + "leads.",
             s => s.Report.Usage.Warnings.Count),
         Counter("kvd_leases_expired_total", "Leases that this node revoked as primary, because they were not renewed in time.",
             s => s.Totals.Sum(c => c.LeasesExpired)),
@@ -186,7 +196,8 @@ internal static class MetricTable
             s => s.Storage?.WriteAmplification),
         Gauge("kvd_read_amplification", "Sorted runs that a read may have to search: tables of level 0, and levels that are not empty.",
             s => s.Storage?.ReadAmplification),
-        Gauge("kvd_space_amplification", "Bytes of all tables divided by the live ones, as sampled every ten minutes; at most 128.",
+        Gauge("kvd_space_amplification",
+            "Bytes of all tables divided by their live bytes, as sampled every ten minutes; at most 128.",
             s => s.Storage?.SpaceAmplification),
         Gauge("kvd_managed_heap_bytes", "Objects on the managed heap after the last garbage collection.", _ => ManagedHeap.LiveBytes),
         Gauge("kvd_block_cache_bytes", "Memory of cached blocks.", s => s.Storage?.CacheBytes),

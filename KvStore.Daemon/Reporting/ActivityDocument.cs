@@ -11,7 +11,8 @@ internal static class ActivityDocument
     private const int ShownRows = 20;
 
     private static readonly Fields<ActivityRow> s_rates = new Fields<ActivityRow>()
-        .Add("client", Shape.Text, row => $"{row.Client}", "human-readable client; for a key, its busiest one")
+        .Add("client", Shape.Text, row => $"{row.Client}",
+            "human-readable client; in top_keys, the key's busiest client")
         .Add("token", Shape.OptionalText, row => row.Client.TokenName, "that client's token")
         .Add("host", Shape.Text, row => row.Client.Host, "its IP address, or the node of a local operator")
         .Add("reads_per_second", Shape.Fraction(digits: 1), row => RateOf(row.Reads), "estimated reads")
@@ -20,12 +21,12 @@ internal static class ActivityDocument
     private static readonly Fields<ActivityRow> s_client = new Fields<ActivityRow>()
         .Include(s_rates, row => row)
         .Add("errors_per_second", Shape.Fraction(digits: 1), row => RateOf(row.Errors),
-            "estimated failures, without failed conditions; a token with prefixes gets 0 for other tokens");
+            "estimated failures, without failed conditions; 0 for other tokens if the caller is limited to prefixes");
 
     private static readonly Fields<ActivityRow> s_key = new Fields<ActivityRow>()
         .Add("key", Shape.Bytes, row => row.Key, "the key")
         .Add("is_prefix", Shape.Flag, row => row.IsPrefix,
-            "whether it is the start of a scan, a watch, or a key of over 256 bytes")
+            "whether key is a prefix: of a scan, a watch, or a key of over 256 bytes")
         .Include(s_rates, row => row);
 
     private static readonly Fields<(ActivityReply Reply, NodeNames Names)> s_fields =

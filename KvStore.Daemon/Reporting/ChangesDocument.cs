@@ -15,12 +15,13 @@ internal sealed record ChangesDocument(ChangesRound Round, string Position)
         .Add("expires_at", Shape.OptionalMoment, change => change.Record.ExpiresAtMs ?? 0,
             "when the record expires; null: never")
         .Add("lease", Shape.Hex.OrNull(), change => change.Record.Lease == 0 ? null : change.Record.Lease,
-            "ID of the record's lease; null if it has none");
+            "ID of the record's lease");
 
     private static readonly Fields<PartitionChanges> s_partition = new Fields<PartitionChanges>()
         .Add("partition", Shape.Integer, news => news.Position.Partition, "its number")
-        .Add("reset", Shape.Flag, news => news.BeginsListing, "whether the copy must first drop its records")
-        .Add("changes", s_change.List, news => news.Changes, "the last one of each key");
+        .Add("reset", Shape.Flag, news => news.BeginsListing,
+            "whether the copy must first drop this partition's records")
+        .Add("changes", s_change.List, news => news.Changes, "the last change of each key");
 
     private static readonly Fields<ChangesDocument> s_fields = new Fields<ChangesDocument>()
         .Add("position", Shape.Text, all => all.Position, "the body of the next request")
@@ -29,10 +30,10 @@ internal sealed record ChangesDocument(ChangesRound Round, string Position)
         .Add("more", Shape.Flag, all => all.Round.HasMore, "whether the next request should follow at once")
         .Add("expired_through", Shape.OptionalMoment, all => all.Round.HasMore ? 0 : all.Round.ExpiredThroughMs,
             "the copy must drop the records that expire by this time")
-        .Add("by_partition", s_partition.List, all => all.Round.News, "those with news");
+        .Add("by_partition", s_partition.List, all => all.Round.News, "the partitions that have changed");
 
     public static string JsonSchema() =>
-        s_fields.JsonSchema(Schema, "In the HTTP API: the changes of a prefix since a position.");
+        s_fields.JsonSchema(Schema, "The response of POST /v1/changes, which updates a client's copy of a prefix.");
 
     public DocumentWriter Json(bool isCompact = false) => s_fields.Json(Schema, this, isCompact);
 

@@ -8,5 +8,6 @@ internal static class DeletedDocument
     public static DocumentWriter Json(ReadOnlySpan<byte> key) => new DocumentWriter(Schema, ok: true).Bytes("key", key);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "In a delta of the HTTP API: a key that was deleted, or has expired.", [RecordFields.Key]);
+        Schema, ok: true,
+        "In an HTTP listing that has only the changes (Kvd-Delta): a deleted or expired key.", [RecordFields.Key]);
 }

@@ -31,12 +31,13 @@ internal static class ErrorDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: false, "A request, or its part for one key, that failed.",
+        Schema, ok: false, "The failure of a request, or of one of its keys.",
         [
-            new("key", Shape.Bytes.OrNull(), "the key; null if the request was not about one"),
+            new("key", Shape.Bytes.OrNull(), "the key, if the request had one"),
             new("error", Shape.Text, "stable error name"),
             new("message", Shape.Text, "human-readable message"),
-            new("outcome", Shape.OneOf("not_applied", "unknown").OrNull(), "for a write, whether it may have taken effect; otherwise null"),
+            new("outcome", Shape.OneOf("not_applied", "unknown").OrNull(),
+                "for a write, whether it may have taken effect"),
             new("requested", Shape.OneOf("fast", "strong", "local", "quorum", "nearest").OrNull(), "the requested consistency"),
             new("retryable", Shape.Flag, "whether a retry may succeed"),
             new("missing", s_missing.List, "replicas that were needed but unavailable"),

@@ -11,7 +11,7 @@ internal static class KeyChangeDocument
         new Fields<(KeyHistory History, RecordedChange Change)>()
         .Add("key", Shape.Bytes, row => row.History.Key, "the key")
         .Add("change", Shape.OneOf("put", "delete", "purge", "baseline"), row => NameOf(row.Change.Kind),
-            "baseline is the record from before the history began, or after a gap in a manual one")
+            "baseline is a replaced record whose own write the history did not record")
         .Add("time", Shape.Moment, row => row.Change.TimeMs, "when the change was made, by the cluster's clock")
         .Include(RecordFields.RevisionFields("the record, or of its deletion"), row => row.Change.Revision)
         .Add("by", Shape.Text, row => AuthorOf(row.History, row.Change), "human-readable author")
@@ -21,7 +21,7 @@ internal static class KeyChangeDocument
             "the author's IP address, or the node of a local operator")
         .Add("found", Shape.Flag, row => row.Change.Found, "whether the key had a record afterwards")
         .Add("value", Shape.Bytes.OrNull(), row => row.Change.Value,
-            "its value; null without a record, without values, and above 256 KiB")
+            "its value; null without a record, with keys_only, and above 256 KiB")
         .Add("value_bytes", Shape.Integer.OrNull(), row => row.Change.Found ? row.Change.ValueBytes : null,
             "the size of the value")
         .Add("expires_at", Shape.Moment.OrNull(), row => (long?)row.Change.ExpiresAtMs,
@@ -29,7 +29,7 @@ internal static class KeyChangeDocument
         .Add("complete_since", Shape.Moment, row => row.History.CompleteSinceMs,
             "the key's history has every change after this time")
         .Add("merged_at", Shape.OptionalMoment, row => (ulong)row.Change.MergedMs,
-            "when a fast write that its node had acknowledged alone reached the log")
+            "for a fast write that only one node had: when it reached the log")
         .Add("time_in_doubt", Shape.Flag, row => row.Change.Doubt is not null,
             "whether the clocks have jumped, so that the time may be wrong")
         .Add("only_manual", Shape.Flag, row => row.History.IsManual, "whether the history lacks the changes of programs")

@@ -7,15 +7,15 @@ internal static class LayoutFields
 {
     public static readonly Fields<TopologyReply> OfCluster = new Fields<TopologyReply>()
         .Add("preferred_zones", Shape.Texts, topology => topology.PreferredZones,
-            "the zones that should lead, the best one first");
+            "the zones that should have the primaries, best first");
 
     public static readonly Fields<string> Zone = new Fields<string>()
-        .Add("zone", Shape.OptionalText, zone => zone, "its failure zone; null if it has none");
+        .Add("zone", Shape.OptionalText, zone => zone, "its failure zone");
 
     public static readonly Fields<TopologyMember> OfMember = new Fields<TopologyMember>()
         .Include(Zone, member => member.Zone)
         .Add("team", Shape.Integer.OrNull(), member => member.Team == 0 ? null : member.Team,
-            "the members of a team replicate with each other; null if it has none")
+            "its team: a group of members that share their partitions")
         .Add("absent", Shape.Flag, member => member.IsAbsent,
             "whether a rebuild has given its replicas to other nodes, until it is healthy again");
 

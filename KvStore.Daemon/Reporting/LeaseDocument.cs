@@ -21,7 +21,7 @@ internal static class LeaseDocument
         .Add("owner", Shape.OptionalText, lease => lease.Owner,
             "the token that granted it; null without one, and before feature level 3")
         .Add("fence", Shape.Wide.OrNull(), lease => lease.Fence == 0 ? null : lease.Fence,
-            "the lock's fencing token; null unless the record under the name is attached to the lease")
+            "the lock's fencing token; null unless the record with this key is attached to the lease")
         .Add("value", Shape.Bytes.OrNull(), lease => lease.Fence == 0 ? null : (ReadOnlyMemory<byte>?)lease.Value,
             "the first 1,024 bytes of that record's value; for a lock, its holder");
 
@@ -43,7 +43,7 @@ internal static class LeaseDocument
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
-        Schema, "A lease, and the holder if it is that of a lock.");
+        Schema, "A lease, and for a lock also its holder.");
 
     private static string Time(ulong ms) => SpokenDuration.Of(TimeSpan.FromMilliseconds(ms));
 

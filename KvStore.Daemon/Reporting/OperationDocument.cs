@@ -26,7 +26,7 @@ internal static class OperationDocument
         .Add("bytes", Shape.Wide, op => op.Operation.Bytes, "estimated size of those replicas")
         .Add("done", Shape.Fraction(digits: 4), op => op.Done, "fraction moved, 0 to 1")
         .Add("waits_for", Shape.Texts, op => op.WaitsFor,
-            "human-readable reasons why the moves are blocked; may be empty");
+            "human-readable reasons why the moves are blocked");
 
     public static DocumentWriter Json(OperationProgress progress) => Fields.Json(Schema, progress);
 

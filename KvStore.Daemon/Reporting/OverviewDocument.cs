@@ -44,7 +44,7 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         .Add("until", Shape.Moment, page => page.UntilMs, "time of the newest sample of the history")
         .Add("step_seconds", Shape.Integer, _ => Traffic.Seconds, "interval between two samples of the history")
         .Add("obstacle", Shape.Text.OrNull(), page => page.Cluster is null ? page.BlockedReason : null,
-            "why the node cannot report the cluster's status; null if it can")
+            "why the node cannot report the cluster's status")
         .Add("status", StatusDocument.Fields.Embedded(StatusDocument.Schema).OrNull(), page => page.Cluster,
             "the cluster's status")
         .Add("remarks", Shape.Texts, page => page.Cluster is null ? [] : StatusDocument.RemarksWorstFirst(page.Cluster),
@@ -56,9 +56,9 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         .Add("history", HistoryFields().Object, page => page,
             "samples of the last hour, newest last; null where this node has no data")
         .Add("newest_snapshot", Shape.Moment.OrNull(), page => page.SnapshotMs,
-            "when the newest nightly snapshot on this node's host was begun; null if there is none")
+            "when the newest nightly snapshot on this node's host was begun")
         .Add("events", s_event.List, page => page.Events,
-            "recent events, newest first; a restart of this node forgets all but operations");
+            "recent events, newest first; only those of operations survive this node's restart");
 
     /// <summary>One for each sample of <see cref="History"/>.</summary>
     public IReadOnlyList<OwnLatency> Latencies { get; init; } = [];

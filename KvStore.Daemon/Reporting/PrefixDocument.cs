@@ -8,6 +8,6 @@ internal static class PrefixDocument
     public static DocumentWriter Json(ReadOnlySpan<byte> prefix) => new DocumentWriter(Schema, ok: true).Bytes("prefix", prefix);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "In a listing of the HTTP API with a delimiter: stands for all keys that begin with a prefix.",
+        Schema, ok: true, "In an HTTP listing with a delimiter, this line stands for all keys with one prefix.",
         [new("prefix", Shape.Bytes, "the keys' common prefix, up to and including the delimiter")]);
 }

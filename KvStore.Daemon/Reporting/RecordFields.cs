@@ -9,7 +9,7 @@ internal static class RecordFields
 
     public static readonly Field Key = new("key", Shape.Bytes, "the key");
 
-    public static readonly Field LeaseField = new("lease", Shape.Hex.OrNull(), "ID of the record's lease; null if it has none");
+    public static readonly Field LeaseField = new("lease", Shape.Hex.OrNull(), "ID of the record's lease");
 
     /// <param name="id">0 means none.</param>
     public static DocumentWriter Lease(this DocumentWriter document, ulong id) => document.Text("lease", id == 0 ? null : $"{id:x16}");

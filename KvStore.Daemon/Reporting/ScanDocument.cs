@@ -51,7 +51,7 @@ internal static class ScanDocument
             RecordFields.LeaseField,
             new("requested", Shape.OneOf("local", "quorum", "nearest"), "the requested consistency"),
             new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the consistency of the record's page"),
-            new("staleness_ms", Shape.Integer.OrNull(), "upper bound on the staleness of the page; null if there is none"),
+            new("staleness_ms", Shape.Integer.OrNull(), "upper bound on the staleness of the page; null if unknown"),
             new("detached", Shape.Flag, "whether a replica that served the page was cut off from its primary"),
             new("cursor", Shape.Text.OrNull(), "in the last record: value for --cursor if --limit ended the scan and more records may follow"),
         ]);

@@ -28,14 +28,16 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("watched", Shape.List(Shape.Bytes.Of<ServiceSource>(source => source.Prefix)),
             row => row.Report.Sources.Select(part => part.Source), "what it watches, as far as the caller may read it")
         .Add("state", Shape.Word<ServiceState>(), row => row.State, "its state")
-        .Add("confirmed", Shape.Flag, row => row.IsConfirmed, "whether it has run the records past its trial")
+        .Add("confirmed", Shape.Flag, row => row.IsConfirmed,
+            "whether it has passed its trial period with the current values")
         .Add(
             "failed", Shape.Flag, row => row.Problem == RolloutProblem.Failed, "whether it causes the blocker `failed`")
         .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
         .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf,
-            "whether it has the turn of a rollout, or waits for it")
+            "in a rolling restart: whether it is this process's turn, or it waits")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
-        .Add("detail", Shape.OptionalText, DetailOf, "human-readable reason for the state; it never has a value")
+        .Add("detail", Shape.OptionalText, DetailOf,
+            "human-readable reason for the state; it never contains a record's value")
         .Add("uptime_ms", Shape.Integer, row => row.Report.UptimeMs, "how long it had run at its last report")
         .Add("report_age_ms", Shape.Integer, row => row.AgeMs, "the time since that report");
 
@@ -46,8 +48,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("message", Shape.Text, problem => problem.Message, "human-readable cause and remedy");
 
     private static readonly Fields<ServicesDocument> s_fields = new Fields<ServicesDocument>()
-        .Add("prefix", Shape.Bytes, all => all.ShownPrefix, "the judged prefix")
-        .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services run its records")
+        .Add("prefix", Shape.Bytes, all => all.ShownPrefix, "the requested prefix")
+        .Add("confirmed", Shape.Flag, all => all.Verdict.IsConfirmed, "whether all services use its current values")
         .Add("blockers", s_problem.List, all => all.Verdict.Problems.Select(code => (code, all.MessageOf(code))),
             "why that is not confirmed")
         .Add("halts", Shape.Texts, all => all.Halts, "human-readable cause and remedy of each halted rollout")
@@ -86,7 +88,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     /// <summary>The shape of this document inside another one.</summary>
     public static Shape<ServicesDocument> Embedded => s_fields.Embedded(Schema);
 
-    public static string JsonSchema() => s_fields.JsonSchema(Schema, "The services of a prefix, and whether they run its records.");
+    public static string JsonSchema() => s_fields.JsonSchema(Schema,
+        "The services that watch a prefix, and whether they use its current values.");
 
     /// <summary>Makes text from a report safe for a terminal.</summary>
     public static string Escaped(string text) => KeyText.Display(Encoding.UTF8.GetBytes(text));

@@ -25,7 +25,8 @@ internal static class SizesDocument
         .Add("prefix", Shape.Bytes, survey => survey.Total.Name, "the prefix")
         .Add("key_count", Shape.Integer, survey => survey.Total.Keys, "the number of its keys")
         .Include(s_sizes, survey => survey.Total)
-        .Add("folder_count", Shape.Integer, survey => survey.FolderCount, "the number of its folders, listed or not")
+        .Add("folder_count", Shape.Integer, survey => survey.FolderCount,
+            "the number of its folders, including unlisted ones")
         .Add("direct_keys", Shape.Integer, survey => survey.Direct.Keys,
             "the number of keys without a separator after the prefix")
         .Add("direct_bytes", Shape.Integer, survey => survey.Direct.Bytes, "the size of those keys and their values")

@@ -23,7 +23,7 @@ internal static class StatusDocument
     private static readonly Fields<Finding> s_finding = new Fields<Finding>()
         .Add("state", State, finding => finding.State, "name of the state")
         .Add("what", Shape.Text, finding => finding.What, "human-readable clause that follows the node's name")
-        .Add("advice", Shape.OptionalText, finding => finding.Advice, "what to do; null if nothing");
+        .Add("advice", Shape.OptionalText, finding => finding.Advice, "what to do");
 
     private static readonly Fields<StatusReply?> s_report = new Fields<StatusReply?>()
         .Add("primaries", Shape.Integer.OrNull(), status => status?.PrimaryCount, "partitions it leads")
@@ -54,7 +54,7 @@ internal static class StatusDocument
         .Add("state", State, node => node.Health.State, "the node's most severe state")
         .Add("findings", s_finding.List, node => node.Health.Findings, "all findings for the node, most severe first")
         .Add("repair_note", Shape.OptionalText, node => node.Health.RebuildNote,
-            "human-readable: when its replicas move or return, or why not")
+            "human-readable: when its replicas are rebuilt elsewhere or return, or why not")
         .Add("reachable", Shape.Flag, node => node.Health.Status is not null, "whether it responded")
         .Add("failure", Shape.Text.OrNull(), node => node.Health.Status is null ? node.Health.Failure : null,
             "human-readable reason why it did not respond")
@@ -65,13 +65,13 @@ internal static class StatusDocument
 
     private static readonly Fields<NewestRestorePoint?> s_point = new Fields<NewestRestorePoint?>()
         .Add("restore_point", Shape.Moment.OrNull(), point => (long?)point?.Report.TimeMs,
-            "time of the newest usable restore point on a reachable node's host; null if there is none")
+            "time of the newest usable restore point on a reachable node's host")
         .Add("restore_point_age_ms", Shape.Integer.OrNull(), point => (long?)point?.Report.AgeMs, "its age")
         .Add("restore_point_node", Shape.Text.OrNull(), point => point?.Node, "the node whose host has it");
 
     private static readonly Fields<LastCopy?> s_copy = new Fields<LastCopy?>()
         .Add("backup_copy", Shape.Moment.OrNull(), copy => (long?)copy?.Report.TimeMs,
-            "time of the last successful copy of a reachable node's backups to a remote; null if there is none")
+            "time of the last successful copy of a reachable node's backups to a remote")
         .Add("backup_copy_age_ms", Shape.Integer.OrNull(), copy => (long?)copy?.Report.AgeMs, "its age")
         .Add("backup_copy_node", Shape.Text.OrNull(), copy => copy?.Node, "the node whose host has made it");
 
@@ -82,9 +82,9 @@ internal static class StatusDocument
             + "or another failure may cause an outage; critical: some requests are refused")
         .Add("sentence", Shape.Text, cluster => cluster.Sentence, "human-readable summary")
         .Add("survival", SurvivalFields.Present, cluster => cluster.Survival,
-            "which further losses the present voters and the live nodes survive")
+            "which further losses of nodes or zones the cluster survives now")
         .Add("advice", Shape.OptionalText, cluster => cluster.Advice,
-            "advice for the whole cluster; null if the findings have it")
+            "advice for the whole cluster; null if the nodes' findings have the advice")
         .Add("topology_version", Shape.Wide, cluster => cluster.Topology.Version, "version of the topology")
         .Add("partitions", Shape.Integer, cluster => cluster.Topology.PartitionCount, "total number of partitions")
         .Add("without_primary", Shape.Integer, cluster => cluster.WithoutPrimary,
@@ -95,7 +95,7 @@ internal static class StatusDocument
         .Add("feature_level", Shape.Integer, cluster => cluster.Topology.Level.Number,
             "the newest formats that nodes may write; rises some days after an upgrade")
         .Add("upgrade", Shape.OptionalText, cluster => UpgradeNews.Of(cluster),
-            "human-readable progress of an upgrade; null if there is none")
+            "human-readable progress of an upgrade")
         .Add("shared_hosts", Shape.Texts, cluster => SharedHosts.Of(cluster.Topology),
             "human-readable: the hosts with so many nodes that their failure costs a quorum")
         .Include(s_point, NewestRestorePoint.Of)

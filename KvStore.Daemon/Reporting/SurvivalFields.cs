@@ -13,9 +13,9 @@ internal static class SurvivalFields
     private static Shape<Survival> With(Func<Survival, string> sentence) => new Fields<Survival>()
         .Add("sentence", Shape.Text, sentence, "human-readable summary")
         .Add("known", Shape.Flag, survival => survival.IsKnown,
-            "false while voters are not reported; every loss then counts as harmful")
+            "false while some partition's voters are unknown; every loss then counts as fatal")
         .Add("failed_nodes", Shape.Texts, survival => NamesOf(survival.Failed),
-            "nodes that cannot make up a quorum now; the other lists leave them out")
+            "nodes that do not count toward a quorum now; the other lists leave them out")
         .Add("fatal_nodes", Shape.Texts, survival => NamesOf(survival.FatalNodes),
             "nodes whose loss stops strong writes in some partition")
         .Add("fatal_zones", Shape.Texts, survival => survival.FatalZones, "zones whose loss does that")

@@ -17,12 +17,13 @@ internal static class CommandDocument
         .Add("token", Shape.OptionalText, command => command.By.TokenName, "the author's token")
         .Add("message", Shape.OptionalText, command => command.By.Message ?? "", "the author's note")
         .Add("summary", Shape.Text, command => command.Summary, "human-readable description")
-        .Add("prefix", Shape.Bytes, command => command.Prefix, "the bytes with which all found keys begin")
+        .Add("prefix", Shape.Bytes, command => command.Prefix, "the common prefix of the found keys")
         .Add("keys", Shape.Integer, command => command.Stamp.Keys, "how many keys it was going to write")
         .Add("found_keys", Shape.Integer, command => command.Found, "how many of them the history has under the prefix")
-        .Add("deleted", Shape.Count, command => command.Deletes, "how many of those it has deleted");
+        .Add("deleted", Shape.Count, command => command.Deletes, "how many found keys the command deleted");
 
     public static DocumentWriter Json(RecordedCommand command) => s_fields.Json(Schema, command);
 
-    public static string JsonSchema() => s_fields.JsonSchema(Schema, "A manual command that the history has recorded.");
+    public static string JsonSchema() => s_fields.JsonSchema(Schema,
+        "A recorded command that changed keys, such as a 'kvctl sync'.");
 }

@@ -16,18 +16,19 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
         .Add("if_version", Shape.Revision.OrNull(), ConditionOf, "the condition of the write; null: the key must be absent")
         .Add("current_value", Shape.Bytes.OrNull(), CurrentOf, "the present value; null without one, and above 256 KiB")
         .Add("authors", Shape.Texts, step => step.AuthorNames, "human-readable authors of the changes that it undoes")
-        .Add("note", Shape.Text.OrNull(), step => step.Note, "human-readable assumption on which a deletion rests");
+        .Add("note", Shape.Text.OrNull(), step => step.Note,
+            "human-readable: what the plan assumes when it deletes the key");
 
     private static readonly Fields<List<UndoStep>> s_batch = new Fields<List<UndoStep>>()
         .Add("steps", s_step.List, batch => batch, "the writes of one atomic batch");
 
     private static readonly Fields<UndoStep> s_skipped = new Fields<UndoStep>()
-        .Add("key", Shape.Bytes, step => step.Key, "the key, or a prefix that lacks keys")
+        .Add("key", Shape.Bytes, step => step.Key, "the key, or a prefix whose history is incomplete")
         .Add("reason", Shape.Text, step => step.Obstacle!.Reason, "human-readable reason");
 
     private static readonly Fields<UndoPlanDocument> s_fields = new Fields<UndoPlanDocument>()
         .Add("change_header", Shape.Text.OrNull(), document => document.Change,
-            "the header Kvd-Change for all batches, with a new id; null without writes, and above 100,000")
+            "the header Kvd-Change for all batches, with a new id; null for no writes, or over 100,000")
         .Add("warnings", Shape.Texts, document => document.Warnings(), "human-readable warnings")
         .Add("batches", s_batch.List, document => document._batches, "the writes; one batch means that the plan is atomic")
         .Add("skipped_keys", s_skipped.List, document => document.Skipped, "the keys that it cannot restore");

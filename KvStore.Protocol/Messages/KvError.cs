@@ -58,7 +58,7 @@ public enum KvError : ushort
     /// <summary>The idempotency id belongs to another request.</summary>
     IdReused = 16,
 
-    /// <summary>No release sends it.</summary>
+    /// <summary>No release sends this code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     ClockSkew = 17,
 
@@ -77,7 +77,7 @@ public enum KvError : ushort
     /// <summary>Between nodes: the caller has lost acknowledged state. Its WAL ends before what it reported as durable.</summary>
     Forgot = 22,
 
-    /// <summary>Between nodes: the caller runs on a cloned directory, and another process is the member.</summary>
+    /// <summary>Between nodes: the caller runs on a cloned directory, and another process is that member.</summary>
     Copy = 23,
 
     /// <summary>The node is still replaying its WAL, and will answer in a moment. Other nodes answer now.</summary>
@@ -86,7 +86,7 @@ public enum KvError : ushort
     /// <summary>The lease has expired or was revoked, or the partition never had it under this name.</summary>
     LeaseGone = 25,
 
-    /// <summary>The value of an add, or its sum, is not a 64-bit integer.</summary>
+    /// <summary>The stored value, or the sum after an add, is not a 64-bit integer.</summary>
     NotANumber = 26,
 
     /// <summary>The client reached no node. Nothing was sent.</summary>
@@ -104,7 +104,7 @@ public enum KvError : ushort
     /// <summary>A file on the side of the client cannot be read, written or understood.</summary>
     BadFile = 0x1004,
 
-    /// <summary>There is data where there should be none.</summary>
+    /// <summary>A restore was refused, because the cluster already has data.</summary>
     NotEmpty = 0x1005,
 }
 

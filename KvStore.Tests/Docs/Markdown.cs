@@ -22,7 +22,7 @@ internal sealed partial class Markdown
     public Markdown SameAs(IEnumerable<(string Term, string Heading)> terms)
     {
         var sentences = terms.GroupBy(term => term.Heading, term => term.Term)
-            .Select(section => $"As for {Link(section.Key, section.Key)}: {string.Join(", ", section)}.").ToList();
+            .Select(section => $"As in {Link(section.Key, section.Key)}: {string.Join(", ", section)}.").ToList();
         return sentences.Count == 0 ? this : Paragraph(string.Join(' ', sentences));
     }
 

@@ -20,10 +20,11 @@ internal static class ChangesRoute
     private const int ChangeBytes = 200;
 
     public static Route Route { get; } = new(
-        "POST", "/v1/changes", "changes", "Brings a copy of a prefix up to date, whatever its size.", ServeAsync)
+        "POST", "/v1/changes", "changes",
+        "Returns the changes that update a client's copy of a prefix of any size.", ServeAsync)
     {
         Parameters = [Parameters.Prefix, Parameters.Timeout],
-        Body = (Success.Bytes, "the position of the response before; empty for a new copy"),
+        Body = (Success.Bytes, "the previous response's field position; empty for a new copy"),
         MaxBodyBytes = 6 << 20,
         Successes = [new(200, "the changes, and the next position", (Success.Json, [ChangesDocument.Schema]))],
     };

@@ -16,12 +16,13 @@ internal static class ListRoute
 
     private static readonly Parameter s_start = new("start", "the first key that may appear");
     private static readonly Parameter s_cursor = new("cursor", "Kvd-Cursor of the page before");
-    private static readonly Parameter s_delimiter = new("delimiter", "keys that have it after the prefix appear as one line, with their common prefix");
+    private static readonly Parameter s_delimiter = new("delimiter",
+        "keys that are equal up to the first delimiter after the prefix appear as one line");
     private static readonly Parameter s_contains = new("contains", "only keys that have this text after the prefix, in any case");
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
 
     private static readonly Parameter<uint> s_limit = new(
-        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at 4 to 5 MiB",
+        "limit", "maximum lines per page, up to 10000; default 1000. A page also ends at 4 to 5 MiB",
         $"a number from 1 to {Limits.ScanRecords}",
         text => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) && limit is > 0 and <= Limits.ScanRecords ? limit : null)
     {
@@ -45,7 +46,7 @@ internal static class ListRoute
                     ("ETag", "a hash of the page's keys and revisions"),
                     ("Kvd-Cursor", "present if more may follow, also after a short or empty page"),
                     ("Kvd-Achieved", "the weakest consistency of the page's reads"),
-                    ("Kvd-Delta-Of", "present if the body is a delta: the unquoted ETag of its base"),
+                    ("Kvd-Delta-Of", "present if the body is a delta: the unquoted ETag of the page that it updates"),
                 ],
             },
             new(304, "the ETag is that of If-None-Match"),

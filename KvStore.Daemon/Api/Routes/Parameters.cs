@@ -27,7 +27,9 @@ internal static class Parameters
         ("raw", false), ("json", true));
 
     public static readonly Parameter<TimeSpan> Wait =
-        Duration("wait", "how long to wait for another ETag than that of If-None-Match, at most 5m; without that header, any is new", 0, 300_000);
+        Duration("wait",
+            "how long to wait until the ETag differs from If-None-Match, at most 5m; without that header, the node "
+            + "answers at once", 0, 300_000);
 
     public static readonly Parameter<TimeSpan> Ttl = Duration("ttl", "the time until the record expires, such as 30s or 7d", 1, 36_500 * 86_400_000L);
 
@@ -46,7 +48,8 @@ internal static class Parameters
         };
 
     public static readonly Parameter<bool> SinglePage =
-        Flag("Kvd-Single-Page", "if more may follow, the page has no lines, and its cursor leads to its first key") with
+        Flag("Kvd-Single-Page",
+            "if the listing may need several pages, return no lines, only a cursor to its start") with
         {
             IsHeader = true,
             IsOnlyDescribed = true,
@@ -54,7 +57,8 @@ internal static class Parameters
 
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
-        "a UUID: for one hour, a repeat returns the first outcome. With TIME:NAME it does so until TIME (Unix time in ms), and is refused afterwards",
+        "a UUID: for one hour, a repeat returns the first outcome. With TIME:NAME, that holds until TIME (Unix time in "
+        + "ms); a later repeat is refused",
         RequestIds.Expected, text => RequestIds.TryParse(Encoding.UTF8.GetBytes(text.Trim('"')), out var id) ? id : default(IdempotencyId?))
     {
         IsHeader = true,

@@ -22,7 +22,7 @@ internal static class ServicesRoute
     private const string Remedy = "a longer prefix, or use 'kvctl services'";
 
     public static Route Route { get; } =
-        new("GET", "/v1/services", "services", "Shows whether services run the current values.", ServeAsync)
+        new("GET", "/v1/services", "services", "Shows whether services use the current values.", ServeAsync)
         {
             Parameters =
             [

@@ -14,14 +14,16 @@ internal static class UndoRoutes
 
     private static readonly Parameter s_id = new("id", "the change_id of the command to undo; prefix narrows the search");
     private static readonly Parameter s_by =
-        new("by", $"if several authors have used id: the name of a token, or {RecordedCommand.WithoutToken}");
-    private static readonly Parameter s_key = new("key", "the key to roll back; without to, by its last change");
+        new("by", $"the command's author, if several have used id: a token's name, or {RecordedCommand.WithoutToken}");
+    private static readonly Parameter s_key = new("key",
+        "the key to roll back; without 'to', its last change is reverted");
     private static readonly Parameter s_to = new("to", "a time in ISO 8601, or an age such as 10m; for a key also a revision");
     private static readonly Parameter<bool> s_skip =
         Parameters.Flag("skip_incomplete", "without key: leave out the keys that cannot be restored, instead of failing");
 
     public static Route Commands { get; } = new(
-        "GET", "/v1/commands", "listCommands", "Lists the newest 1,000 manual commands under a prefix.", ListAsync)
+        "GET", "/v1/commands", "listCommands",
+        "Lists the newest 1,000 recorded commands, such as kvctl's, that changed keys under a prefix.", ListAsync)
     {
         Parameters = [Parameters.Prefix, Parameters.Timeout],
         Successes = [new(200, "a line for each command, newest first", (Success.JsonLines, [CommandDocument.Schema]))],

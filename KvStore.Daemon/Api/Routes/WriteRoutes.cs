@@ -35,7 +35,11 @@ internal static class WriteRoutes
     {
         Parameters =
         [
-            Parameters.Ttl, s_expiresAt, Parameters.Lease with { Meaning = "attach the key to this lease; the key needs the {hash tag} of its name" },
+            Parameters.Ttl, s_expiresAt,
+            Parameters.Lease with
+            {
+                Meaning = "attach the key to this lease; the key and the lease's name must share a {hash tag}",
+            },
             Parameters.Write, .. s_common, .. s_ofGet,
         ],
         Body = (Success.Bytes, "the value, at most 16 MiB"),

@@ -21,7 +21,9 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
     private readonly Option<long?> _keep = Symbols.Number(
         "--keep", "N", "delete all but the N newest snapshots in REMOTE, unless DIR has them", 1, 10_000);
     private readonly Option<bool> _track =
-        Symbols.Flag("--track", "record the copy in DIR, for the node to report its age, and to save requests");
+        Symbols.Flag("--track",
+            "record in DIR what was copied, so that the node reports the copy's age, and later runs send fewer "
+            + "requests");
 
     public SnapshotCopyCommand()
         : base("copy", "copy new backups to a remote with rclone", "kvctl snapshot copy /var/lib/kvd-snapshots vault:")
@@ -33,8 +35,8 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
 
     public override string Details =>
         "It verifies each file before the upload, and never replaces a complete copy. "
-        + "It reads the newest snapshot back after its upload, before --keep deletes, and with --track once a day. "
-        + "It exits with 10 if it has copied the newest chain, but could not copy or delete an older one.";
+        + "It also verifies the newest snapshot by downloading it. It exits with 10 if it has copied the newest "
+        + "snapshot with its increments, but could not copy or delete an older one.";
 
     public override bool WarnsOfFallback => false;
 

@@ -13,8 +13,9 @@ internal sealed class SnapshotDrillCommand : CtlCommand
         _source = new SnapshotSource(this);
 
     public override string Details =>
-        "It starts three nodes in TMPDIR or /var/tmp, restores the snapshot, reads it back, and deletes them. "
-        + "Meanwhile the records are on that disk three times, without encryption. The nodes listen on loopback, and admit no other client.";
+        "It starts three nodes in TMPDIR or /var/tmp, restores the snapshot, reads it back, and deletes the nodes. "
+        + "Meanwhile the records are on that disk three times, without encryption. "
+        + "The nodes listen on loopback, and admit no other client.";
 
     public override bool NeedsThroughput => true;
 

@@ -40,8 +40,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     }
 
     public override string Details =>
-        "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is given. "
-        + "An empty cluster with the same secret also gets the tokens. Nothing is written before the restore point is verified. "
+        "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is "
+        + "given. An empty cluster also gets the tokens if it has the saved cluster's secret. "
         + "A directory with increments needs --at. --plan needs --key, --prefix or --only-token.";
 
     public override bool NeedsThroughput => true;

@@ -20,9 +20,11 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         Symbols.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
     private readonly Option<long?> _keep = Symbols.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
     private readonly Option<bool> _incremental =
-        Symbols.Flag("--incremental", "save only the changes since the newest restore point in the directory");
-    private readonly Option<bool> _strict = Symbols.Flag("--strict", "fail rather than save partitions of different moments");
-    private readonly Option<bool> _noPause = Symbols.Flag("--no-pause", "do not pause writes; the partitions are then of different moments");
+        Symbols.Flag("--incremental", "save only the changes since the newest backup in the directory");
+    private readonly Option<bool> _strict = Symbols.Flag("--strict",
+        "fail rather than save the partitions at different moments");
+    private readonly Option<bool> _noPause = Symbols.Flag("--no-pause",
+        "do not pause writes; the partitions are then saved at different moments");
 
     public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
     {
@@ -33,7 +35,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     }
 
     public override string Details =>
-        "Writes pause briefly, so that all partitions are saved as of one moment. --keep deletes increments with their snapshot.";
+        "Writes pause briefly, so that all partitions are saved as of one moment. "
+        + "--keep also deletes the --incremental files of each deleted snapshot.";
 
     public override bool NeedsThroughput => true;
 

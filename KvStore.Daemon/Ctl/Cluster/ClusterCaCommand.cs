@@ -9,9 +9,10 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "kvctl cluster ca")
 {
     public override string Details =>
-        "The certificate verifies all nodes, and never expires. Its signature may differ between two calls; its key does not. Any token may ask for it. "
-        + "During 'kvctl cluster rotate-key' there are two: the nodes use the old one until --finish. "
-        + "Give the file to each client program. Never add it to a system's trust store, because every node can sign any name with it.";
+        "The certificate verifies all nodes, and never expires. Its signature may differ between two calls; its key "
+        + "does not. Any token may run this command. During 'kvctl cluster rotate-key' it prints two certificates; the "
+        + "nodes use the old one until --finish. Give the output to each client program. "
+        + "Never add it to a system's trust store, because every node can issue certificates for any name.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

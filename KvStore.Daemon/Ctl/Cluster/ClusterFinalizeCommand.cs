@@ -8,8 +8,9 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal sealed class ClusterFinalizeCommand() : AdminCommand("finalize-upgrade", "enable the features of the new release", "kvctl cluster finalize-upgrade")
 {
     public override string Details =>
-        "Raises the cluster's feature level after all nodes are upgraded. Afterwards the nodes cannot be downgraded. "
-        + "The cluster also does this automatically when all members have run the new release for a week.";
+        "Run this after all nodes are upgraded. It raises the feature level: nodes may then write the new formats, and "
+        + "cannot be downgraded. The cluster also does this automatically when all members have run the new release "
+        + "for a week.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

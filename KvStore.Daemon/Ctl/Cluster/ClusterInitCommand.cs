@@ -23,7 +23,8 @@ internal sealed class ClusterInitCommand : CtlCommand
 
     private readonly Option<bool> _secured = Symbols.Flag("--secured", "require TLS and client tokens even though the node listens only on loopback");
 
-    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "succeed without a change if this node is a member of such a cluster");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent",
+        "succeed without a change if this node is already in a cluster that matches --partitions and --secured");
 
     private readonly InitWithNodes _legacy;
 

@@ -7,7 +7,9 @@ namespace KvStore.Daemon.Ctl.Cluster;
 /// <summary>`cluster new-secret`: draws the secret for a cluster that does not exist yet. It contacts no node.</summary>
 internal sealed class ClusterNewSecretCommand() : CtlCommand("new-secret", "print a random secret for cluster.secret_file", "kvctl cluster new-secret")
 {
-    public override string Details => "Nodes with this secret and the same cluster.members bootstrap a cluster without a command. It gives full access.";
+    public override string Details =>
+        "Nodes with this secret and the same cluster.members bootstrap a cluster without a command. "
+        + "The secret gives full access.";
 
     public override bool WarnsOfFallback => false;
 

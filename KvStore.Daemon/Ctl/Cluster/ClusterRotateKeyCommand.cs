@@ -18,8 +18,8 @@ internal sealed class ClusterRotateKeyCommand : AdminCommand
         AddOptions(_finish, _force);
 
     public override string Details =>
-        "Rotation has three steps. This command creates a new key, and the old one stays valid. "
-        + "Then 'kvctl token rotate' issues a new connection string for each token. Finally, --finish retires the old key.";
+        "First, this command creates a new key, and the old one stays valid. Then 'kvctl token rotate' issues a new "
+        + "connection string for each token. Finally, --finish retires the old key.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 

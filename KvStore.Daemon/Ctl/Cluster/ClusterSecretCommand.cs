@@ -7,8 +7,9 @@ namespace KvStore.Daemon.Ctl.Cluster;
 internal sealed class ClusterSecretCommand() : CtlCommand("secret", "print the cluster's secret, for cluster.secret_file", "sudo kvctl cluster secret")
 {
     public override string Details =>
-        "The secret gives full access. Keep a copy apart from the hosts: a new cluster with this secret and a snapshot accepts the old connection strings. "
-        + "During 'kvctl cluster rotate-key', this prints the new secret.";
+        "The secret gives full access. Keep a copy apart from the hosts: a new cluster with this secret accepts the "
+        + "old connection strings once you restore a snapshot. During 'kvctl cluster rotate-key', this prints the new "
+        + "secret.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 

@@ -30,8 +30,9 @@ internal sealed class AddCommand : CtlCommand
     }
 
     public override string Details =>
-        "A counter is a value that is a decimal 64-bit integer. A missing key counts as 0, and an existing one keeps its expiry and its lease. "
-        + "Any other value, an overflow, or a sum beyond --min or --max changes nothing and ends with status 4. An add is always a strong write.";
+        "A counter is a value that is a decimal 64-bit integer. A missing key counts as 0, and an existing one keeps "
+        + "its expiry and its lease. A value of another form, an overflow, or a sum beyond --min or --max changes "
+        + "nothing and ends with status 4. An add is always a strong write.";
 
     public override bool KnowsTrace => true;
 

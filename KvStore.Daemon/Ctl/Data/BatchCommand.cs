@@ -31,7 +31,8 @@ internal sealed class BatchCommand : CtlCommand
 
     public override string Details =>
         "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add or check. "
-        + "Other fields are ttl, if_absent, if_present, if_version and print_old, lease and expires_at for a put, and min and max for an add. "
+        + "Other fields are ttl, if_absent, if_present, if_version and print_old. "
+        + "A put also takes lease and expires_at, and an add takes min and max. "
         + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
     public override bool ServesPrograms => true;

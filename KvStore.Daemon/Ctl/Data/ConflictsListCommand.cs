@@ -17,8 +17,8 @@ internal sealed class ConflictsListCommand : CtlCommand
         AddOptions(_key, _keyBase64);
 
     public override string Details =>
-        "A node that is cut off from a partition's primary still accepts fast writes, and merges them later. If another write to the same key wins, "
-        + "the discarded write is kept here for 30 days.";
+        "A node that is cut off from a partition's primary still accepts fast writes, and merges them later. "
+        + "If another write to the same key wins, the cluster keeps the discarded write for 30 days.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

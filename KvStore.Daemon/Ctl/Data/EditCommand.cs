@@ -21,7 +21,8 @@ internal sealed class EditCommand : CtlCommand
 
     private readonly Argument<string> _key = Symbols.Name("KEY", "key to edit or create");
     private readonly Option<bool> _force =
-        Symbols.Flag("--force", "save an emptied file, broken JSON or clear text over ciphertext without a question");
+        Symbols.Flag("--force",
+            "do not ask before saving an empty file, broken JSON, or clear text that replaces ciphertext");
     private readonly PlanOptions _plan = new();
 
     public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")

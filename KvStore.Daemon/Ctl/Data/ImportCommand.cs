@@ -26,7 +26,7 @@ internal sealed class ImportCommand : CtlCommand
     private readonly PlanOptions _plan = new();
     private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "skip keys that already exist; implies --strong");
     private readonly Option<bool> _allowEmpty =
-        Symbols.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
+        Symbols.Flag("--allow-empty", "let a keys-only export of etcd overwrite existing values with empty ones");
     private readonly Option<long?> _offset = Symbols.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
     private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "prepend this to every key");
 

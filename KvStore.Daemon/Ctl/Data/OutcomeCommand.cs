@@ -23,8 +23,9 @@ internal sealed class OutcomeCommand : CtlCommand
     }
 
     public override string Details =>
-        "Use it after a write with --request-id has ended with status 6 (outcome unknown). It reports whether the write was applied. If it was not, "
-        + "it is aborted, so that it cannot be applied later. It also shows the sum of the write's first add.";
+        "Use it after a write with --request-id has ended with status 6 (outcome unknown). "
+        + "If the write was not applied, this command aborts it, so that it cannot be applied later. "
+        + "If the write added to counters, the command shows the first sum.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

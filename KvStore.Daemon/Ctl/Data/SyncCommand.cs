@@ -32,7 +32,7 @@ internal sealed class SyncCommand : CtlCommand
     private readonly Option<string?> _message =
         Symbols.Text("--message", "TEXT", "a note for the history, such as a commit id");
     private readonly Option<bool> _undo = Symbols.Flag(
-        "--undo-on-failure", "with --wait: revert this change if a service that was current fails with it");
+        "--undo-on-failure", "with --wait: revert this change if it makes a previously healthy service fail");
     private readonly PlanOptions _plan = new();
     private readonly RolloutOptions _rollout = new();
 
@@ -52,9 +52,11 @@ internal sealed class SyncCommand : CtlCommand
     }
 
     public override string Details =>
-        "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
-        + "It skips .git, and never changes leased records or --rolling keys. With --wait, the exit status is 0 only if "
-        + "the services are confirmed, as by 'kvctl services', and the keys still equal SOURCE. Otherwise it is 10.";
+        "It writes only what differs, and overwrites no key that changes meanwhile. "
+        + "Up to 1,000 changes are atomic if their keys share a {hash tag}. It skips .git, and never changes leased "
+        + "records, or a service's --rolling key. With --wait, the exit status is 0 only if the services that "
+        + "watch the keys use the new values (see 'kvctl services'), and the keys still equal SOURCE. "
+        + "Otherwise it is 10.";
 
     public override WriteOrigin OriginOf(ParseResult parse)
     {

@@ -22,8 +22,8 @@ internal sealed class CheckCommand : CtlCommand
             new HelpSection("Exit status of this command", [
                 new("0", "OK: the cluster is healthy"),
                 new("1",
-                    "WARNING: the cluster is degraded, moves are paused, a rollout has halted, backups are late or "
-                    + "unusable, or a token or certificate expires soon"),
+                    "WARNING: the cluster is degraded, moves are paused, a rolling restart has halted, backups are "
+                    + "late or unusable, or a token or certificate expires soon"),
                 new("2", "CRITICAL: the cluster refuses some requests, or no node responds"),
                 new("3", "UNKNOWN: invalid command line, invalid token, or the cluster is not bootstrapped")]),
         ];

@@ -28,9 +28,10 @@ internal sealed class DuCommand : CtlCommand
     }
 
     public override string Details =>
-        "A folder ends with the first separator after PREFIX. Only --json prints very long names in full. "
-        + "A size is that of the keys and values of live records, once and without compression or history. "
-        + "The primaries read all these records, and send only counts. A token must allow a scan of PREFIX.";
+        "A folder is a key's beginning, up to the first separator after PREFIX. "
+        + "Only --json prints very long names in full. A size counts the keys and values of live records in one "
+        + "replica, without compression or history. The primaries read all these records, and send only counts. "
+        + "A token must allow a scan of PREFIX.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

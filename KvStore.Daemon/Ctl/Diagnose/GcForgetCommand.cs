@@ -18,7 +18,8 @@ internal sealed class GcForgetCommand : AdminCommand
     public GcForgetCommand() : base("forget", "stop keeping tombstones for a removed node", "kvctl gc forget 4") => Arguments.Add(_number);
 
     public override string Details =>
-        "A removed node may still have fast writes to merge, so the cluster keeps tombstones (deletion markers) for it. "
+        "A removed node may return with fast writes that it never replicated. "
+        + "The cluster keeps tombstones (deletion markers), so that those writes cannot bring deleted keys back. "
         + "Use this if the node and its data are permanently gone.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)

@@ -27,8 +27,8 @@ internal sealed class LeasesCommand : CtlCommand
     }
 
     public override string Details =>
-        "FENCE and VALUE belong to the record under the lease's name, if it is attached to the lease. "
-        + "For a lock, they are its fencing token and its holder. A token must allow a scan of PREFIX.";
+        "The columns FENCE and VALUE describe the record whose key is the lease's name, if that record is attached to "
+        + "the lease. For a lock, they are its fencing token and its holder. A token must allow a scan of PREFIX.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -28,8 +28,8 @@ internal sealed class TopCommand : CtlCommand
 
     public override string Details =>
         "The rates of tokens and keys are estimates from a sample of the last 5 s. "
-        + "A token with prefixes sees its own requests and errors. Of other clients, it sees only the requests under "
-        + "its prefixes, and no errors. With the role monitor, it sees no key.";
+        + "A token that is limited to prefixes sees its own requests and errors, and other clients' requests under "
+        + "those prefixes. A token with the role monitor sees no keys.";
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context) =>
         parse.GetValue(_by) is null or "node" ? ShowNodesAsync(context) : ShowActivityAsync(context, byKey: parse.GetValue(_by) == "key");

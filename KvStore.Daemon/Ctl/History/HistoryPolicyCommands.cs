@@ -21,7 +21,8 @@ internal sealed class HistoryEnableCommand : AdminCommand
 
     private readonly Option<TimeSpan?> _for = Symbols.Duration("--for", "how long a replaced or deleted value is kept (default 30d; with --manual 7d)");
 
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask on a terminal before past values are deleted");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes",
+        "do not ask for confirmation before past values are deleted");
 
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
@@ -29,7 +30,9 @@ internal sealed class HistoryEnableCommand : AdminCommand
         AddOptions(_scope.All, _scope.Manual, _keep, _for, _yes);
     }
 
-    public override string Details => "It returns when every later change is recorded. Repeat it to change a limit; the other one stays.";
+    public override string Details =>
+        "Every change after the command returns is recorded. Repeat it to change --keep or --for; an omitted limit "
+        + "stays.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -96,7 +99,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
 internal sealed class HistoryDisableCommand : AdminCommand
 {
     private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask on a terminal");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask for confirmation");
 
     public HistoryDisableCommand() : base("disable", "end and delete the history of a prefix", "kvctl history disable '{shop}/'")
     {
@@ -129,7 +132,8 @@ internal sealed class HistoryDisableCommand : AdminCommand
 /// <summary>`history list`: lists the policies.</summary>
 internal sealed class HistoryListCommand : CtlCommand
 {
-    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "only the policies that apply under this prefix");
+    private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX",
+        "only the histories that cover keys with this prefix");
 
     public HistoryListCommand() : base("list", "list the prefixes that have a history", "kvctl history list") => Arguments.Add(_prefix);
 

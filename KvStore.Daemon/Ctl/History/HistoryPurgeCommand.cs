@@ -15,7 +15,7 @@ internal sealed class HistoryPurgeCommand : AdminCommand
 
     private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "key whose past values must go");
     private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "purge all keys with this prefix");
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "with --prefix: do not ask on a terminal");
+    private readonly Option<bool> _yes = Symbols.Flag("--yes", "with --prefix: do not ask for confirmation");
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public HistoryPurgeCommand() : base("purge", "delete the past values of keys", "kvctl history purge '{shop}/env/PASSWORD'")
@@ -25,7 +25,8 @@ internal sealed class HistoryPurgeCommand : AdminCommand
     }
 
     public override string Details =>
-        "The current value stays, and the history lists the purge. The bytes leave the disks only with compaction and the WAL's retention.";
+        "The current value stays, and the history lists the purge. The purged bytes stay on disk until compaction and "
+        + "the WAL have both dropped them.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

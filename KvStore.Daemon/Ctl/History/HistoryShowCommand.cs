@@ -25,7 +25,7 @@ internal sealed class HistoryShowCommand : CtlCommand
         AddOptions(_prefix, _since, _diff, _showSecrets, _keyBase64);
     }
 
-    public override string Details => "The table is newest first. With --json, the changes come key by key, each key's newest first.";
+    public override string Details => "The newest change comes first. With --json, the changes are grouped by key.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

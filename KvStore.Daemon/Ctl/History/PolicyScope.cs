@@ -10,10 +10,12 @@ internal sealed class PolicyScope(string prefixHelp)
 {
     public Argument<string?> Prefix { get; } = Symbols.OptionalOperand("PREFIX", prefixHelp);
 
-    public Option<bool> All { get; } = Symbols.Flag("--all", "instead of PREFIX: the policy for all changes of all keys");
+    public Option<bool> All { get; } = Symbols.Flag("--all",
+        "instead of PREFIX: the history of all changes of all keys");
 
     public Option<bool> Manual { get; } =
-        Symbols.Flag("--manual", "instead of PREFIX: the policy for the changes of kvctl and the key browser, which a new cluster has");
+        Symbols.Flag("--manual",
+            "instead of PREFIX: the history of changes made with kvctl or the key browser; new clusters have it");
 
     public static string NameOf(ReadOnlySpan<byte> prefix, bool isManual) =>
         isManual ? "manual changes" : prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix)}'";

@@ -16,9 +16,11 @@ internal sealed class RollbackCommand : RevertingCommand
     private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "roll back all keys with this prefix; needs --to");
     private readonly Option<string?> _to = Symbols.Text("--to", "WHEN", "a time or an age, such as 14:31 or 10m; for one key also a revision");
     private readonly Option<bool> _skip =
-        Symbols.Flag("--skip-incomplete", "with --prefix: leave the keys whose history does not reach back as they are, and exit with 10 then");
+        Symbols.Flag("--skip-incomplete",
+            "with --prefix: skip the keys whose value at that time is unknown, and then exit with 10");
     private readonly Option<bool> _recorded =
-        Symbols.Flag("--recorded-times", "go by the times that 'history show' lists, although the clocks have jumped or differ");
+        Symbols.Flag("--recorded-times",
+            "trust the times that 'history show' lists, although the clocks have jumped or differ");
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public RollbackCommand() : base("rollback", "return keys to their values at a time", "kvctl rollback --prefix '{shop}/' --to 10m --plan")
@@ -28,9 +30,10 @@ internal sealed class RollbackCommand : RevertingCommand
     }
 
     public override string Details =>
-        "It reverts the recorded changes of all authors, and deletes the keys that were created since; 'undo' reverts one command. "
-        + "Without a policy of its own, a prefix records only manual changes. It writes nothing unless the history shows each changed key "
-        + "at that time. It leaves a key that changes meanwhile, has a lease, or whose old record has expired, and then fails. "
+        "It reverts the recorded changes of all authors, and deletes the keys that were created since; 'undo' reverts "
+        + "one command. By default, the history has only the changes made with kvctl or the key browser. "
+        + "A rollback writes nothing unless the history has each changed key's value at that time. "
+        + "It skips a key that changes meanwhile, has a lease, or whose old record has expired, and then fails. "
         + "A rollback is a change itself, so a second one without --to undoes the first.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)

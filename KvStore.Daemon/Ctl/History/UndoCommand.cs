@@ -17,7 +17,8 @@ internal sealed class UndoCommand : RevertingCommand
     private readonly Option<bool> _skip =
         Symbols.Flag("--skip-incomplete", "leave out the keys that cannot be restored, and exit with 10 then");
     private readonly Option<string?> _by = Symbols.Text(
-        "--by", "AUTHOR", $"if several authors have used ID: the name of a token, or {RecordedCommand.WithoutToken}");
+        "--by", "AUTHOR",
+        $"the command's author, if several have used ID: a token's name, or {RecordedCommand.WithoutToken}");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool>[] _withId;
 
@@ -29,9 +30,9 @@ internal sealed class UndoCommand : RevertingCommand
     }
 
     public override string Details =>
-        "It gives the keys of one command their previous values, and touches no other key. "
-        + "It writes nothing if one of them has another value by now, or the history lacks a part of the command. "
-        + "You can repeat an undo, and undo it.";
+        "It restores the previous values of the keys that one command changed, and touches no other key. "
+        + "It writes nothing if one of those keys has another value by now, or the history lacks some of the command's "
+        + "changes. You can repeat an undo, and undo it.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

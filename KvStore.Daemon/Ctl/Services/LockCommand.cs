@@ -16,7 +16,8 @@ internal sealed class LockCommand : CtlCommand
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
     private readonly Option<string?> _value = Symbols.Literal("--value", "TEXT", "the value of the lock, which names its holder (default: host and pid)");
-    private readonly Option<bool> _evict = Symbols.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
+    private readonly Option<bool> _evict = Symbols.Flag("--evict",
+        "run no command; make the holder stop its command and release the lock at its next renewal");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
 
     public LockCommand()

@@ -26,9 +26,9 @@ internal sealed class RegisterCommand : CtlCommand
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
-        "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. A record is written whenever its "
-        + "key has none, and never replaces another. --check runs every 2s, and three failures in a row delete "
-        + "the records. The exit status is that of CMD.";
+        "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. "
+        + "kvctl writes each record whenever its key is absent, and overwrites nothing. "
+        + "--check runs every 2s, and three failures in a row delete the records. The exit status is that of CMD.";
 
     public override bool IsService => true;
 

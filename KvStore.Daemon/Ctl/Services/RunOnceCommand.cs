@@ -14,7 +14,9 @@ internal sealed class RunOnceCommand : CtlCommand
 
     private readonly Argument<string> _key = Symbols.Operand("KEY", "the key of the job: a lock while it runs, and then the record of its success");
     private readonly Option<TimeSpan?> _every =
-        Symbols.Duration("--every", "required: a success of this run counts for this long after it got the lock; choose less than the timer's period");
+        Symbols.Duration("--every",
+            "required: skip the job for this long after a successful run got the lock; choose less than the job's "
+            + "interval");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
     private readonly KeyEncoding _keyBase64 = new("KEY is");

@@ -16,16 +16,16 @@ internal sealed class ServicesCommand : CtlCommand
     private readonly RolloutOptions _rollout = new();
 
     public ServicesCommand()
-        : base("services", "show whether services run the current values", "kvctl services {shop}/env/ --wait 1m")
+        : base("services", "show whether services use the current values", "kvctl services {shop}/env/ --wait 1m")
     {
         Arguments.Add(_prefix);
         AddOptions([_rollout.Wait, .. _rollout.Goal]);
     }
 
     public override string Details =>
-        "The exit status is 0 if each service runs the current values and has passed its trial with them, and otherwise "
-        + "10. A wait ends early if a service fails with them. 'exec --restart-on-change', 'watch -- CMD' and the .NET "
-        + "configuration provider report their states. Only --min notices a service that has never reported.";
+        "A service is a process that reports its state: 'exec --restart-on-change', 'watch -- CMD' or the .NET "
+        + "configuration provider. The exit status is 0 if each service has passed its trial period with the current "
+        + "values, and otherwise 10. Only --min notices a service that has never reported.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

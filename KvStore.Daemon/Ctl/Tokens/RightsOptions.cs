@@ -28,7 +28,7 @@ internal sealed class RightsOptions
         Symbols.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
 
     public Option<string[]> ReadPrefixes { get; } =
-        Symbols.Repeated("--read-prefix", "PREFIX", "beside --prefix: also let it read keys with this prefix");
+        Symbols.Repeated("--read-prefix", "PREFIX", "with --prefix: also let the token read keys with this prefix");
 
     /// <summary>An older node would take the request for malformed, and name no remedy.</summary>
     /// <exception cref="KvException">A member may run an older release.</exception>

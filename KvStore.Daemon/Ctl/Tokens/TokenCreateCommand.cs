@@ -17,8 +17,11 @@ internal sealed class TokenCreateCommand : AdminCommand
     private readonly RightsOptions _rights = new("write (default)");
     private readonly Option<TimeSpan?> _expires = Symbols.Duration("--expires", "expire the token after this duration");
     private readonly Option<string?> _secretFile = Symbols.Text(
-        "--secret-file", "FILE", "derive the token's secret from NAME and this file, such as the output of 'kvctl cluster new-secret', instead of drawing it");
-    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "succeed without a change if the token exists as asked");
+        "--secret-file", "FILE",
+        "derive the token's secret from NAME and this file, such as the output of 'kvctl cluster new-secret', "
+        + "instead of choosing it randomly");
+    private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent",
+        "succeed without a change if the token exists with these rights");
 
     public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix {shop}/")
     {

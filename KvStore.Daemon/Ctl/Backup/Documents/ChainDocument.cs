@@ -21,7 +21,7 @@ internal sealed record ChainDocument(string File, UInt128? ClusterId, long Bytes
         .Add("longest_gap_ms", Shape.Integer, chain => chain.LongestGap.To - chain.LongestGap.From,
             "longest time between two of them")
         .Add("problem", Shape.Text.OrNull(), chain => chain.Problem,
-            "human-readable: the first file that cannot be used; null if there is none");
+            "human-readable: the first file that cannot be used");
 
     private (long From, long To) LongestGap => TimesMs.Zip(TimesMs.Skip(1)).DefaultIfEmpty().MaxBy(gap => gap.Second - gap.First);
 

@@ -9,7 +9,7 @@ internal static class SnapshotConsistency
     public static readonly Fields<SnapshotEnd> Fields = new Fields<SnapshotEnd>()
         .Add("consistent", Shape.Flag, end => end.IsConsistent, "whether all partitions were saved as of one moment")
         .Add("as_of", Shape.Moment.OrNull(), end => end.IsConsistent ? end.TimeMs : null,
-            "that moment; null if there is none");
+            "that moment");
 
     public static string Text(SnapshotEnd end) => end.IsConsistent
         ? $"Consistent as of {DocumentWriter.MomentText(end.TimeMs)}."

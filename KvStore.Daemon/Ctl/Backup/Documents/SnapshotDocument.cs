@@ -32,11 +32,11 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
         .Add("pause_us", Shape.Integer, file => file.End.PauseUs,
             "longest pause of writes, microseconds; a failed attempt counts with its time limit")
         .Add("incremental", Shape.Flag, file => file.IsIncrement,
-            "whether this is one increment, so that the counts and the digest are of its changes")
+            "whether this is one increment, so that the counts and the digest cover only its changes")
         .Add("full_partitions", Shape.Integer, file => file.FullPartitions,
             "number of partitions of which the file has all records")
         .Add("increments", Shape.Integer, file => file.Increments,
-            "number of increments that were verified with their snapshot; the counts and sizes are of all")
+            "number of increments that were verified with their snapshot; the counts and sizes cover all these files")
         .Add("deleted_snapshots", Shape.Texts, file => file.Deleted.Select(chain => chain.Snapshot),
             "paths of the snapshots that --keep has deleted with their increments");
 
@@ -79,7 +79,7 @@ internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHea
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(
-        Schema, "A snapshot, an increment, or a verified restore point.");
+        Schema, "A snapshot, an increment (the changes since the previous file), or a verified chain of both.");
 
     private static string Describe(DeletedChain chain) =>
         $"Deleted {RawArguments.Printable(chain.Snapshot)}" + chain.Increments switch

@@ -20,6 +20,6 @@ internal static class AcceptDocument
     };
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A cloned directory that was admitted, or old copies that were acknowledged.",
+        Schema, ok: true, "The result of 'kvctl node admit' or 'kvctl cluster acknowledge'.",
         [new("accepted", Shape.List(Shape.Text), "names of the affected nodes; empty if there was nothing to do")]);
 }

@@ -28,7 +28,7 @@ internal static class RingDocument
             + "Before you stop a node, ask `node safe-to-stop`")
         .Add("moving", Shape.Flag.OrNull(), place => place.IsMoving,
             "whether its replicas are still moving to held_by; null: its primary has not reported")
-        .Add("primary", Shape.Text.OrNull(), place => place.Primary, "the node that leads it; null: not known")
+        .Add("primary", Shape.Text.OrNull(), place => place.Primary, "the node that leads it")
         .Include(OldFields.RingReplicas, place => place.Replicas);
 
     private static readonly Fields<ClusterHealth> s_fields = new Fields<ClusterHealth>()

@@ -16,7 +16,8 @@ internal static class StopDocument
         .Add("without_replica", Shape.Integer, safety => safety.WithoutReplica,
             "those of them that could not be read at all")
         .Add("reasons", Shape.Texts, safety => [.. safety.Reasons, .. safety.Unsaved ?? []],
-            "human-readable reasons against it: nodes and primaries that are already missing, and writes that no other node has");
+            "human-readable reasons against the stop: nodes and primaries that are already missing, and writes that no "
+            + "other node has");
 
     public static DocumentWriter Json(StopSafety safety) => s_fields.Json(Schema, safety);
 

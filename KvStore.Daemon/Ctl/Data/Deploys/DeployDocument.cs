@@ -30,9 +30,9 @@ internal sealed record DeployDocument(
     private static readonly Fields<DeployDocument> s_fields = new Fields<DeployDocument>()
         .Include(PlanDocument.Fields, deploy => deploy.Plan)
         .Add("result", Shape.Word<DeployResult>(), deploy => deploy.Result,
-            "confirmed: the services run the source. unconfirmed: the keys equal it, but the services are not "
-            + "confirmed. differs: the keys do not equal it. undone: the change has failed, and is reverted. "
-            + "unknown: a request has failed")
+            "confirmed: the services use the source's values. unconfirmed: the keys equal the source, but the services "
+            + "have not confirmed them. differs: the keys differ from the source. "
+            + "undone: the change has failed, and is reverted. unknown: a request has failed")
         .Add("message", Shape.Text, deploy => deploy.Message, "human-readable result")
         .Add("verdict", ServicesDocument.Embedded.OrNull(), deploy => deploy.Services,
             "the services at the end of the wait; null if that was interrupted or refused")
@@ -46,7 +46,7 @@ internal sealed record DeployDocument(
     public ServicesDocument? AfterUndo { get; init; }
 
     public static string JsonSchema() =>
-        s_fields.JsonSchema(Schema, "The changes of a sync with --wait, and what the services have made of them.");
+        s_fields.JsonSchema(Schema, "The changes of a sync with --wait, and whether the services use the new values.");
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 }

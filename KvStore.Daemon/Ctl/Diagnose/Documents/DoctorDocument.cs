@@ -14,7 +14,7 @@ internal static class DoctorDocument
         .Add("advice", Shape.Text, finding => finding.Advice, "what to do");
 
     private static readonly Fields<IEnumerable<DoctorFinding>> s_fields = new Fields<IEnumerable<DoctorFinding>>()
-        .Add("findings", s_finding.List, findings => findings, "the problems found; may be empty");
+        .Add("findings", s_finding.List, findings => findings, "the problems found");
 
     public static DocumentWriter Json(IReadOnlyList<DoctorFinding> findings) => s_fields.Json(Schema, findings);
 

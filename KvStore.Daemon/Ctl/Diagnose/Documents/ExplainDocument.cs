@@ -29,7 +29,7 @@ internal static class ExplainDocument
         .Add("expires_at", Shape.Moment.OrNull(), replica => (long?)replica.ExpiresAtMs,
             "when the record expires; null: never")
         .Add("staleness_ms", Shape.Integer.OrNull(), replica => (long?)replica.StalenessMs,
-            "upper bound on its staleness; null if there is none");
+            "upper bound on its staleness; null if unknown");
 
     private static readonly Fields<ExplainReplica> s_replica = new Fields<ExplainReplica>()
         .Add("name", Shape.Text, replica => NameOf(replica), "node name")
@@ -53,7 +53,7 @@ internal static class ExplainDocument
         .Add("partition", Shape.Integer, reply => reply.Partition, "the partition that holds the key")
         .Add("partitions", Shape.Integer, reply => reply.PartitionCount, "total number of partitions")
         .Add("ring_position", Shape.Hex, reply => reply.RingPosition, "the partition's own position on the ring")
-        .Add("primary", Shape.Text.OrNull(), reply => Primary(reply), "the node that leads it; null: not known")
+        .Add("primary", Shape.Text.OrNull(), reply => Primary(reply), "the node that leads it")
         .Add("nodes", s_replica.List, reply => reply.Replicas, "the nodes that hold it, in preference order")
         .Add("local_read", s_verdict.Object, reply => reply.LocalRead, "whether a local read would succeed now")
         .Add("quorum_read", s_verdict.Object, reply => reply.QuorumRead, "whether a quorum read would succeed now")

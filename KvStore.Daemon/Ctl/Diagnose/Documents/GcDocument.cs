@@ -31,7 +31,7 @@ internal static class GcDocument
             "number of partitions whose primary did not respond")
         .Add("obstacles", s_obstacle.List,
             gc => gc.Report.Blockers.Select(blocker => (blocker, gc.Names[blocker.Node]!, gc.NowMs)),
-            "the nodes that block garbage collection; may be empty");
+            "the nodes that block garbage collection");
 
     /// <param name="nowMs">The current time, in ms since the Unix epoch.</param>
     public static DocumentWriter Json(GcReport report, NodeNames names, long nowMs) =>

@@ -18,7 +18,7 @@ internal static class TopDocument
         .Add("writes_per_second", Shape.Fraction(digits: 1).OrNull(), rates => rates?.Writes,
             "puts, deletes and batches")
         .Add("failures_per_second", Shape.Fraction(digits: 1).OrNull(), rates => rates?.Failures,
-            "requests that it refused, or whose outcome is unknown");
+            "requests that were refused, or whose outcome is unknown");
 
     private static readonly Fields<NodeRates> s_node = new Fields<NodeRates>()
         .Add("name", Shape.Text, node => node.Member.Member.Name, "node name")

@@ -9,7 +9,8 @@ internal sealed class WriteModeOptions
 {
     private readonly Option<WriteCondition?> _ifVersion = Symbols.Word<WriteCondition?>(
         "--if-version", "REVISION",
-        "compare-and-swap: write only if the key has this revision, or this term.index part of one, as 'get --json' prints them; implies --strong",
+        "compare-and-swap: write only if the key has this revision or version (term.index), as 'get --json' prints "
+        + "them; implies --strong",
         Conditions.Expected,
         (string word, out WriteCondition? value) =>
         {
@@ -21,8 +22,9 @@ internal sealed class WriteModeOptions
 
     private readonly Option<IdempotencyId> _requestId = Symbols.Word<IdempotencyId>(
         "--request-id", "ID",
-        "idempotency key: a retry returns the first write's outcome instead of writing again. A UUID does so for one hour; "
-        + "TIME:NAME, where NAME is any unique text, until TIME (Unix time in ms, at most 1h ahead); implies --strong",
+        "idempotency key: a retry returns the first write's outcome instead of writing again. "
+        + "ID is a UUID, valid for one hour, or TIME:NAME with any unique NAME, valid until TIME (Unix time in ms, at "
+        + "most 1h ahead); implies --strong",
         RequestIds.Expected, TryParseId, otherwise: default);
 
     public Option<bool> Strong { get; } =

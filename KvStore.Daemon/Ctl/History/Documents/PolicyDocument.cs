@@ -11,13 +11,14 @@ internal static class PolicyDocument
     public const string Schema = "kvd.history-policies/1";
 
     private static readonly Fields<HistoryPolicy> s_policy = new Fields<HistoryPolicy>()
-        .Add("prefix", Shape.Bytes, policy => policy.Prefix, "the prefix; of several, the longest applies to a key")
-        .Add("keep", Shape.Integer, policy => policy.Keep, "the most changes of one key")
+        .Add("prefix", Shape.Bytes, policy => policy.Prefix, "the prefix; if several match a key, the longest applies")
+        .Add("keep", Shape.Integer, policy => policy.Keep, "how many changes are kept per key")
         .Add("for_ms", Shape.Integer, policy => (long)policy.ForMs,
             "how long a value is kept after it was replaced or deleted")
         .Add("complete_since", Shape.Moment, policy => policy.CompleteMs,
             "each key that has changed after this time has a history")
-        .Add("only_manual", Shape.Flag, policy => policy.IsManual, "whether it leaves out the changes of programs");
+        .Add("only_manual", Shape.Flag, policy => policy.IsManual,
+            "whether it records only manual changes, such as those of kvctl");
 
     private static readonly Fields<PolicySurvey> s_fields = new Fields<PolicySurvey>()
         .Add("policies", s_policy.List, survey => survey.Policies,

@@ -47,10 +47,10 @@ internal sealed class ExecCommand : CtlCommand
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
-        "The key {shop}/env/PORT becomes the variable PORT. kvctl then replaces itself with CMD, so no shell sees the values. "
-        + "CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD. "
-        + "CMD fails its trial if it crashes, or fails three checks. With --fallback, kvctl then returns to the last "
-        + "good values, and tries the new ones once more.";
+        "The key {shop}/env/PORT becomes the variable PORT. kvctl then replaces itself with CMD, so no shell sees the "
+        + "values. CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD. "
+        + "With --restart-on-change, new values count as bad if CMD crashes during --trial, or fails --check three "
+        + "times. With --fallback, kvctl then returns to the last good values, and retries the new ones once.";
 
     public override bool IsService => true;
 

@@ -10,7 +10,7 @@ internal static class RollingOption
 {
     /// <param name="action">What a change causes.</param>
     public static Option<string?> Create(string action) => Symbols.Text(
-        "--rolling", "KEY", $"{action} in one instance at a time; they take turns through this key");
+        "--rolling", "KEY", $"{action} in one instance at a time; this key records whose turn it is");
 
     /// <returns>Null without the option.</returns>
     /// <exception cref="UsageException">The key cannot work.</exception>

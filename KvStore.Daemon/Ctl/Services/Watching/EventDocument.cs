@@ -49,12 +49,16 @@ internal static class EventDocument
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "One event of a watch.",
         [
-            new("event", Shape.OneOf("put", "delete", "synced", "stale"), "synced: the events so far give a current copy; stale: not until the next synced"),
+            new("event", Shape.OneOf("put", "delete", "synced", "stale"),
+                "synced: the events so far give a current copy; stale: the copy may be outdated until the next synced"),
             new("key", Shape.Bytes.OrNull(), "the key of a put or a delete"),
             new("value", Shape.Bytes.OrNull(), "the value of a put; null with --keys-only"),
             new("previous", Shape.Bytes.OrNull(), "the value that the watch showed before; null if there was none, and with --keys-only"),
-            new("cause", Shape.OneOf("deleted", "lease", "expired", "unknown").OrNull(), "of a delete: a client, the end of a lease, a time to live, or a gap"),
-            new("revision", Shape.Revision.OrNull(), "revision of the change; null for an expiry, and for a delete in a gap"),
+            new("cause", Shape.OneOf("deleted", "lease", "expired", "unknown").OrNull(),
+                "what deleted the key: a client, a lease's end, or a time to live; unknown if the watch missed the "
+                + "change"),
+            new("revision", Shape.Revision.OrNull(),
+                "revision of the change; null for an expiry, and for a delete that the watch missed"),
             new("gap", Shape.Flag, "whether earlier changes of this key may have been missed, after a failover or because the reader was slow"),
             new("expires_at", Shape.Moment.OrNull(), "when the record of a put expires; null: never"),
             RecordFields.LeaseField,

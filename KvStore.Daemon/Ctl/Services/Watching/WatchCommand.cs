@@ -39,8 +39,9 @@ internal sealed class WatchCommand : CtlCommand
     }
 
     public override string Details =>
-        "Prints a put for each record, then 'synced', then each put and delete. While it cannot follow the cluster it says 'stale', and it catches up by "
-        + "itself. CMD instead reads all records on standard input, as 'export' prints them: at the start, and after keys or values have changed. "
+        "Without CMD, it prints a put for each record, then 'synced', then each later put and delete. "
+        + "While it cannot follow the cluster it says 'stale', and it catches up by itself. "
+        + "CMD runs at the start and after changes, and gets all records on standard input, as 'export' prints them. "
         + "Runs never overlap, and a failed run is repeated.";
 
     public override string ChildUsage => $"[{ChildCommand.Usage}]";

@@ -25,7 +25,7 @@ internal static class ClusterChangeDocument
         .Add("seconds", Shape.Integer, change => change.Reply.Seconds,
             "minimum duration of the moves, given the nodes' 'move_rate'")
         .Add("given_up", Shape.OptionalText, change => change.Reply.GivenUp,
-            "what is lost by proceeding without an unreachable node; null if nothing is")
+            "what is lost by proceeding without an unreachable node")
         .Add("warnings", Shape.Texts, change => change.Reply.Warnings,
             "what may delay the change, or make the cluster less safe")
         .Add("survival", SurvivalFields.Planned.OrNull(),

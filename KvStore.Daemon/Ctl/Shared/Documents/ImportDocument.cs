@@ -13,14 +13,15 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
             "whether a record was written, even with the value that it had")
         .Add("written", Shape.Count, import => import.Written, "records that were written")
         .Add("kept", Shape.Count, import => import.Kept,
-            "with --if-absent, or from etcd without values: records skipped because their keys exist")
+            "with --if-absent, or for a keys-only export of etcd: records skipped because their keys exist")
         .Add("expired", Shape.Count, import => import.Expired, "records skipped because they have expired")
         .Add("leased", Shape.Count, import => import.Leased,
             "keys skipped because they have a lease, in etcd or in the output of a scan")
         .Add("flags_dropped", Shape.Count, import => import.Flagged,
             "records of Consul whose flags were not 0; kvd stores no flags")
         .Add("least_etcd_revision", Shape.Count.OrNull(), import => import.EtcdRevision,
-            "from etcd into {etcd}: the least revision afterwards; null if revisions may have gone back")
+            "from etcd into {etcd}: a lower bound of kvd's etcd revision afterwards; null if revisions may have gone "
+            + "back")
         .Add("surplus", Shape.Count.OrNull(), import => import.Surplus,
             "from etcd into {etcd}: keys under the prefix that the input lacks; null if they were not counted")
         .Add("change_id", Shape.Text.OrNull(), import => import.ChangeId, CommandDocument.IdMeaning);

@@ -19,7 +19,7 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
             "time of the first change that an undo or a rollback reverts")
         .Add("authors", Shape.Texts, change => change.Step?.AuthorNames ?? [], "human-readable authors of those changes")
         .Add("note", Shape.Text.OrNull(), change => change.Step?.Note,
-            "human-readable assumption on which a rollback's deletion rests");
+            "human-readable: what a rollback assumes when it deletes the key");
 
     private static readonly Fields<SkippedKey> s_skipped = new Fields<SkippedKey>()
         .Add("key", Shape.Bytes, skipped => skipped.Key, "the key")
@@ -37,7 +37,7 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         .Add("changes", s_change.List, plan => plan.Changes,
             "the changes in key order; a restore lists them only in a dry run")
         .Add("skipped", Shape.Count, plan => plan.Counts.Skipped,
-            "keys that are left as they are, although they lack their wanted state; the exit status is then 10")
+            "keys that should have changed, but were skipped; the exit status is then 10")
         .Add("skipped_keys", s_skipped.List, plan => plan.Skipped, "the first 1,000 of them")
         .Add("change_id", Shape.Text.OrNull(), plan => plan.ChangeId, CommandDocument.IdMeaning);
 

@@ -22,6 +22,6 @@ internal static class ProgressDocument
             new("done", Shape.Fraction(digits: 4).OrNull(), "fraction done, 0 to 1; null if the total is unknown"),
             new("bytes", Shape.Wide, "bytes read or written"),
             new("bytes_per_second", Shape.Fraction(digits: 0), "throughput over the last ten seconds"),
-            new("seconds_left", Shape.Fraction(digits: 1).OrNull(), "estimated time remaining; null if unknown"),
+            new("seconds_left", Shape.Fraction(digits: 1).OrNull(), "estimated time remaining"),
         ]);
 }

@@ -13,7 +13,7 @@ internal sealed class PlanOptions
 
     public Option<bool> ShowSecrets { get; } = SecretKeys.Option();
 
-    public Option<bool> Yes { get; } = Symbols.Flag("--yes", "do not ask on a terminal");
+    public Option<bool> Yes { get; } = Symbols.Flag("--yes", "do not ask for confirmation");
 
     /// <summary>For a command that lists its changes only in a dry run.</summary>
     public void RequirePlanForDiff(ParseResult parse)

@@ -11,12 +11,13 @@ internal sealed class RolloutOptions
     private readonly Option<long?> _min =
         Symbols.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
     private readonly Option<string[]> _names =
-        Symbols.Repeated("--service", "NAME", "evaluate and count only this unit, or this program outside a unit");
+        Symbols.Repeated("--service", "NAME",
+            "evaluate and count only this service, named by its systemd unit or else its program");
     private readonly Option<bool> _ignoreLost =
         Symbols.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
 
     public Option<TimeSpan?> Wait { get; } =
-        Symbols.Duration("--wait", "wait up to this long until each service has confirmed the current values");
+        Symbols.Duration("--wait", "wait up to this long until each service reports that it uses the current values");
 
     public Option[] Goal => [_min, _names, _ignoreLost];
 

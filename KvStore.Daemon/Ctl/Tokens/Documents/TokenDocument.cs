@@ -21,9 +21,9 @@ internal static class TokenDocument
         .Add("read_prefixes", s_prefix.List, row => row.Token.ReadPrefixes, "further prefixes, which it may only read")
         .Add("expires_at", Shape.OptionalMoment, row => row.Token.EndsMs, "when it expires; null: never")
         .Add("connections", Shape.Integer.OrNull(), row => row.Use?.Connections,
-            "number of connections that use it; null if they were not counted")
+            "number of connections that use it, if counted")
         .Add("outdated_connections", Shape.Integer.OrNull(), row => row.Use?.Outdated,
-            "those of them that use a secret or key that is being rotated out; null if they were not counted")
+            "those of them that use a secret or key that is being rotated out")
         .Add("connect", Shape.Text.OrNull(), row => row.Line,
             "the kvd:// connection string, with the secret; set only when it is issued");
 
@@ -50,7 +50,8 @@ internal static class TokenDocument
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "A client access token.",
-        new Field("changed", Shape.Flag, "only from 'token create' and 'token update': false if it was as asked"));
+        new Field("changed", Shape.Flag,
+            "only from 'token create' and 'token update': false if the token already had these settings"));
 
     private static string ListOf(IEnumerable<ReadOnlyMemory<byte>> prefixes) =>
         string.Join(", ", prefixes.Select(prefix => KeyText.Display(prefix.Span)));
