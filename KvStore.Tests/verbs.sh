@@ -6,7 +6,8 @@ quick() {
   need_sdk
   phase "compiling the tests" packaging/compile.sh build KvStore.Tests
   use_managed_kvd Debug
-  exec dotnet KvStore.Tests/bin/Debug/net11.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
+  exec dotnet KvStore.Tests/bin/Debug/net11.0/KvStore.Tests.dll --no-ansi \
+    --settings KvStore.Tests/quick.runsettings --filter "FullyQualifiedName~$1"
 }
 
 simulate() {
