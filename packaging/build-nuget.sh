@@ -7,6 +7,9 @@ output=$(realpath -m "$1")
 shift
 cd "$(dirname "$0")/.."
 
+# 'dotnet pack' ignores SOURCE_DATE_EPOCH, and would date the files with the current time.
+if [[ -n ${SOURCE_DATE_EPOCH:-} ]]; then set -- "-p:DeterministicTimestamp=$SOURCE_DATE_EPOCH" "$@"; fi
+
 # The second project builds the first one.
 dotnet pack KvStore.Protocol/Hosting -c Release -o "$output" -nologo -v quiet "$@"
 dotnet pack KvStore.Protocol -c Release -o "$output" -nologo -v quiet --no-build "$@"

@@ -15,6 +15,7 @@ namespace KvStore.Tests.Manual;
 internal sealed class PackageTests
 {
     private static readonly bool s_isNative = Environment.GetEnvironmentVariable("KVD_PUBLISH_AOT") == "1";
+    private static readonly DateTimeOffset s_sourceDate = new(2026, 3, 4, 5, 6, 8, TimeSpan.Zero);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-packages-").FullName;
 
@@ -23,7 +24,9 @@ internal sealed class PackageTests
     [OneTimeSetUp]
     public void Pack()
     {
-        Run(Path.Combine(SourceFiles.Root, "packaging/build-nuget.sh"), PathOf("feed"), "-p:RunAnalyzers=false");
+        var script = Path.Combine(SourceFiles.Root, "packaging/build-nuget.sh");
+        var date = $"SOURCE_DATE_EPOCH={s_sourceDate.ToUnixTimeSeconds()}";
+        Run("env", date, script, PathOf("feed"), "-p:RunAnalyzers=false");
 
         // The user's package cache may hold an older build with this version. So it supplies only the dependencies, which the build has just restored.
         var cache = Run("dotnet", "nuget", "locals", "global-packages", "--list").Split(": ")[1].Trim();
@@ -52,6 +55,15 @@ internal sealed class PackageTests
         manifest.ReadToEnd().ShouldMatch("(?s)>MIT</license>.*<description>[^<]*kvd");
         using var symbols = ZipFile.OpenRead(PathOf($"feed/{id}.{Version}.snupkg"));
         symbols.GetEntry($"lib/net11.0/{assembly}.pdb").ShouldNotBeNull();
+    }
+
+    /// <summary>Otherwise the two builds of a release would differ.</summary>
+    [Test]
+    public void A_packages_files_have_the_date_of_the_sources(
+        [Values("KvStore.Client", "KvStore.Client.Hosting")] string id, [Values("nupkg", "snupkg")] string extension)
+    {
+        using var package = ZipFile.OpenRead(PathOf($"feed/{id}.{Version}.{extension}"));
+        package.Entries.Select(entry => entry.LastWriteTime.DateTime).Distinct().ShouldBe([s_sourceDate.DateTime]);
     }
 
     [Test]
