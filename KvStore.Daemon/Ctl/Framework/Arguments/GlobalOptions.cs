@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -78,6 +79,7 @@ internal sealed class GlobalOptions
             Read = consistency == "strong" ? ReadConsistency.Quorum : ReadConsistency.Local,
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
+            Insists = Doubt.IsOverruledBy(parse),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             IsProgram = manual == "false" || (manual == "" && environment(HeldLock.Variable) is { Length: > 0 }),
             Inherited = [.. VariablesFor(endpoints, tokenFile)],
@@ -185,6 +187,9 @@ internal sealed class GlobalOptions
 
         /// <summary>Whether --trace was given.</summary>
         public required bool Trace { get; init; }
+
+        /// <summary>Whether --yes was given, which overrules each <see cref="Doubt"/>.</summary>
+        public bool Insists { get; init; }
 
         public required bool NoColor { get; init; }
 

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 
@@ -39,8 +40,7 @@ internal sealed class WriteModeOptions
 
     public Option<bool> PrintOld { get; } = Symbols.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
-    /// <summary>It has no effect. Scripts for release 0.5 give it.</summary>
-    public Option<bool> Yes { get; } = new("--yes") { Hidden = true };
+    public Option<bool> Yes { get; } = Doubt.Option();
 
     public Option<bool> Quiet { get; } = new("--quiet", "-q") { Description = "print only errors" };
 

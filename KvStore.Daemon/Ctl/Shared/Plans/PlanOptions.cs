@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
@@ -13,7 +14,7 @@ internal sealed class PlanOptions
 
     public Option<bool> ShowSecrets { get; } = SecretKeys.Option();
 
-    public Option<bool> Yes { get; } = Symbols.Flag("--yes", "do not ask for confirmation");
+    public Option<bool> Yes { get; } = Doubt.Option();
 
     /// <summary>For a command that lists its changes only in a dry run.</summary>
     public void RequirePlanForDiff(ParseResult parse)
