@@ -30,7 +30,6 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
         AddOptions(_merge, _tokens, _onlyToken, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _plan.ShowSecrets, _plan.Yes, _keyBase64);
-        _plan.Yes.Hidden = true;
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);

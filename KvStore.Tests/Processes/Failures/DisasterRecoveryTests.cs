@@ -133,7 +133,9 @@ internal sealed class DisasterRecoveryTests
 
         string[] restore = ["snapshot", "restore", directory, "--prefix", "a/"];
         cluster.Done([.. restore, "--overwrite", "--plan"]).Out.ShouldContain("would be added: 1, replaced: 2, deleted: 1, kept: 2.");
-        cluster.Done([.. restore, "--merge", "--plan"]).Out.ShouldContain("would be added: 1, replaced: 0, deleted: 0, kept: 5.");
+        var merge = cluster.Operate([.. restore, "--merge", "--plan"]);
+        merge.ExitCode.ShouldBe(10, "a/changed would keep its new value");
+        merge.Out.ShouldContain("would be added: 1, replaced: 0, deleted: 0, kept: 5.");
         cluster.Operate("snapshot", "restore", directory, "--prefix", "a/n", "--overwrite").Error.ShouldContain("has no key that begins with 'a/n'");
         cluster.Done("export").Out.ShouldBe(changed);
 

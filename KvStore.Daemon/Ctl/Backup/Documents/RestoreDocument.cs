@@ -23,7 +23,8 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
         .Add("records", Shape.Wide, restore => restore.Cluster.Records, "records in the cluster after the restore")
         .Add("digest", Shape.Hex, restore => restore.Cluster.Digest,
             "digest of the records without a TTL, as in kvd.snapshot/1")
-        .Add("equal", Shape.Flag, restore => restore.IsEqual, "whether those records match the snapshot exactly")
+        .Add("equal", Shape.Flag, restore => restore.IsEqual,
+            "whether those records match the snapshot exactly, and no skipped key has another value")
         .Add("restored_tokens", Shape.Texts, restore => restore.Tokens, "names of the tokens that were restored")
         .Include(SnapshotConsistency.Fields, restore => restore.Source);
 
@@ -33,8 +34,13 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
     /// <summary>The names of the tokens that were added.</summary>
     public IReadOnlyList<string> Tokens { get; init; } = [];
 
+    /// <summary>Whether a key whose saved record has a TTL was skipped, and has another value.</summary>
+    public bool KeepsOtherExpiring { get; init; }
+
+    public bool IsEqual => IsLastingEqual && !KeepsOtherExpiring;
+
     /// <summary>Records that expire are left out, because some may be gone by now.</summary>
-    public bool IsEqual => Snapshot.Lasting == Cluster.Lasting && Snapshot.Digest == Cluster.Digest;
+    private bool IsLastingEqual => Snapshot.Lasting == Cluster.Lasting && Snapshot.Digest == Cluster.Digest;
 
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
@@ -51,10 +57,12 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
     {
         if (IsEqual) return "it holds exactly the data of the snapshot.";
         var (here, there) = (HumanText.Count((long)Cluster.Lasting), HumanText.Count((long)Snapshot.Lasting));
-        var difference = Cluster.Lasting == Snapshot.Lasting
+        var difference = IsLastingEqual ? "some records with a TTL have other values than in the snapshot."
+            : Cluster.Lasting == Snapshot.Lasting
             ? $"it has as many records that do not expire as the snapshot ({there}), but some keys or values differ."
             : $"it differs from the snapshot. It has {here} records that do not expire, and the snapshot {there}.";
-        return Kept == 0 ? difference : $"{difference}\nA restore never overwrites a key, so the skipped keys may have other values.";
+        return Kept == 0 ? difference : $"{difference}\n--merge keeps the values of the skipped keys. "
+            + "To replace them, use --overwrite with --key or --prefix.";
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(Schema, "A snapshot that was restored.");

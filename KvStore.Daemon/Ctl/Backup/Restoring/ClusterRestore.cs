@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Saving;
@@ -92,7 +93,31 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         var export = new ClusterExport(client, partitions, (_, _, _, _) => { });
         using var comparing = ProgressBar.Logged(context, "comparing", () => export.Done);
         var cluster = new SnapshotEnd(0, await export.RunAsync(context.Retry, pin: null, context.Interrupted));
-        return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.Tally(), cluster.Tally) { Source = snapshot.End };
+        return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.Tally(), cluster.Tally)
+        {
+            Source = snapshot.End,
+            KeepsOtherExpiring = writer.Kept > 0 && await KeepsOtherExpiringAsync(),
+        };
+    }
+
+    /// <summary>Compares the records with a TTL, which the digests leave out.</summary>
+    private async Task<bool> KeepsOtherExpiringAsync()
+    {
+        const int ReadAtOnce = 32;
+        var expiring = snapshot.Records().Where(put => put.ExpiresAtMs > BulkWriter.NowMs(client))
+            .Select(put => (Key: put.Key.ToArray(), Hash: XxHash128.HashToUInt128(put.Value.Span)));
+        foreach (var some in expiring.Chunk(ReadAtOnce))
+        {
+            var hashes = new Queue<UInt128>(some.Select(saved => saved.Hash));
+            var keys = some.Select(saved => (ReadOnlyMemory<byte>)saved.Key);
+            await foreach (var (_, read) in KeyPlan.ReadEachAsync(client, keys, context))
+            {
+                if (read.Error != KvError.None) throw new KvException(read.Error, read.ErrorMessage);
+                if (hashes.Dequeue() != XxHash128.HashToUInt128(read.Value.Span) && read.Found) return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>Enables the histories that the snapshot's cluster had. They begin after the records, and before the clients return.</summary>

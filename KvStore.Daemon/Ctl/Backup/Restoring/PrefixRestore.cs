@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -44,9 +45,9 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     {
         var plan = new KeyPlan(shown ?? PlanDetail.Keys);
         await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
-        if (!IsOneKey && KeyPrefix.OpenEndOf(prefix, plan.OtherKeys) is { } warning) context.Say($"kvctl: {warning}. For one key, use --key");
         var saved = Compare(plan);
         var deletions = plan.End(prunes: overwrites);
+        Doubt.Refuse(NeighbourIn(plan), context);
 
         var manual = context.WritingAs(WriteOrigin.Manual("restore"));
         var history = await HistoryCost.AskAsync(client, prefix, manual);
@@ -74,16 +75,36 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         foreach (var put in Saved)
         {
             saved++;
-            if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs)
-                _loadedBytes += plan.Want(put, overwrites) is null ? 0 : put.Key.Length + put.Value.Length;
+            if (put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) Want(plan, put);
 
             // The saved record has expired. Report that only if it should replace a record, or is the one requested
             // key.
-            else if (plan.Has(put.Key.Span) ? overwrites : IsOneKey) plan.SkipExpired(put.Key.Span);
+            else if (IsOneKey || (overwrites && plan.Has(put.Key.Span))) plan.SkipExpired(put.Key.Span);
             else plan.Keep(put.Key.Span);
         }
 
         return saved > 0 ? saved : throw NotInSnapshot();
+    }
+
+    /// <summary>A merge leaves a key with another value as it is, so that key is not restored.</summary>
+    private void Want(KeyPlan plan, in WriteOperation put)
+    {
+        const string Remedy = "has another value, which --merge keeps: --overwrite replaces it";
+        var differs = !overwrites && plan.Differs(put);
+        if (differs && plan.Has(put.Key.Span)) plan.Skip(put.Key.Span, $"{Obstacle.Quoted(put.Key)} {Remedy}");
+        else if (plan.Want(put, overwrites || differs) is not null) _loadedBytes += put.Key.Length + put.Value.Length;
+    }
+
+    /// <summary>The prefix user/4 also covers user/42. That matters only if the plan changes such a key.</summary>
+    private Doubt? NeighbourIn(KeyPlan plan)
+    {
+        if (!KeyPrefix.EndsWithinName(prefix)) return null;
+        var longer = plan.Keys.FirstOrDefault(
+            key => key.Length > prefix.Length && KeyPrefix.IsInName(key.Span[prefix.Length]));
+        return longer.IsEmpty ? null : new Doubt(
+            $"the prefix {Obstacle.Quoted(prefix)} ends within a name, so it also covers {Obstacle.Quoted(longer)}",
+            "End it with a separator such as /, use --key for one key",
+            "restore all keys that begin with it");
     }
 
     private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions, HistoryCost history, UndoOffer undo)
@@ -107,11 +128,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
 
         foreach (var deletion in deletions) await writer.AddAsync(deletion, position: 0);
         await writer.CompleteAsync();
-        foreach (var key in changed)
-        {
-            if (overwrites) plan.SkipChanged(key);
-            else plan.Keep(key);
-        }
+        foreach (var key in changed) plan.SkipChanged(key);
     }
 
     /// <summary>The prefix may be mistyped, or the snapshot may be the wrong one. An overwrite would then only delete.</summary>

@@ -137,6 +137,11 @@ internal sealed class KeyPlan(PlanDetail detail)
     public bool Has(ReadOnlySpan<byte> key) =>
         _stored.TryGetValue(Encoding.Latin1.GetString(key), out var stored) && !stored.IsInUse;
 
+    /// <summary>Whether the key of a wanted record was read, and has another value.</summary>
+    public bool Differs(in WriteOperation put) =>
+        _stored.TryGetValue(Encoding.Latin1.GetString(put.Key.Span), out var stored)
+        && stored.ValueHash != XxHash128.HashToUInt128(put.Value.Span);
+
     /// <summary>Leaves a key as it is, and withdraws its write if it has one.</summary>
     public void Keep(ReadOnlySpan<byte> key)
     {

@@ -48,6 +48,82 @@ internal sealed class PrefixRestoreTests
         s_keys.Select(scene.ValueOf).ShouldAllBe(value => value == "saved");
     }
 
+    [TestCase("--key", "shop/a")]
+    [TestCase("--key", "shop/a", "--plan")]
+    [TestCase("--prefix", "shop/")]
+    [TestCase]
+    public async Task A_merge_that_keeps_another_value_is_not_done(params string[] options)
+    {
+        await using var scene = new UndoScene();
+        string[] merge = ["snapshot", "restore", await SaveAsync(scene), "--merge", .. options];
+        scene.Put("shop/a", "damaged");
+
+        var run = await scene.RunAsync(merge);
+
+        (run.Code, scene.ValueOf("shop/a")).ShouldBe((10, "damaged"), run.Error);
+        (run.Out + run.Error).ShouldContain("--overwrite");
+        scene.Put("shop/a", "saved");
+        (await scene.RunAsync(merge)).Code.ShouldBe(0);
+    }
+
+    [TestCase("damaged", 10)]
+    [TestCase("saved", 0)]
+    public async Task A_whole_merge_compares_records_with_a_ttl(string value, int code)
+    {
+        await using var scene = new UndoScene();
+        var path = Path.Combine(scene.Folder, "snapshot");
+        var record = ("session"u8.ToArray(), "saved"u8.ToArray(), 1UL, scene.LogMs + UndoScene.HourMs);
+        await File.WriteAllBytesAsync(path, SnapshotFiles.Write([[SnapshotFiles.Records(record)]]));
+        scene.Put("session", value, ttlMs: UndoScene.HourMs);
+
+        var run = await scene.RunAsync("snapshot", "restore", path, "--merge");
+
+        run.Code.ShouldBe(code, run.Out + run.Error);
+    }
+
+    [Test]
+    public async Task A_merge_does_not_restore_a_key_that_a_program_holds()
+    {
+        await using var scene = new UndoScene();
+        scene.Lock("shop/a");
+
+        var run = await scene.RunAsync("snapshot", "restore", await SaveAsync(scene), "--key", "shop/a", "--merge");
+
+        run.Code.ShouldBe(10);
+        run.Error.ShouldContain("has a lease");
+    }
+
+    [TestCase(false, "--overwrite")]
+    [TestCase(true, "--overwrite")]
+    [TestCase(false, "--overwrite", "--plan")]
+    public async Task A_prefix_that_would_change_a_neighbour_needs_yes(bool isTerminal, params string[] options)
+    {
+        await using var scene = new UndoScene();
+        string[] restore = ["snapshot", "restore", await SaveAsync(scene), "--prefix", "shop/a", .. options];
+        scene.Put("shop/ab", "live");
+
+        var run = await scene.Gateway.RunAsync(isTerminal, restore);
+
+        (run.Code, scene.ValueOf("shop/a"), scene.ValueOf("shop/ab")).ShouldBe((2, null, "live"));
+        run.Error.ShouldMatch("(?s)also covers 'shop/ab'.*--key.*--yes");
+        (await scene.RunAsync([.. restore, "--yes"])).Code.ShouldBe(0);
+    }
+
+    [TestCase(true, "shop", "shop/ab", "--overwrite")]
+    [TestCase(false, "shop/a", "shop/a/1", "--overwrite")]
+    [TestCase(false, "shop/a", "shop/ab", "--merge")]
+    public async Task A_prefix_that_changes_no_neighbour_is_restored(
+        bool isTerminal, string prefix, string other, string mode)
+    {
+        await using var scene = new UndoScene();
+        scene.Put(other, "live");
+        string[] restore = ["snapshot", "restore", await SaveAsync(scene), "--prefix", prefix, mode];
+
+        var run = await scene.Gateway.RunAsync(isTerminal, restore);
+
+        (run.Code, scene.ValueOf("shop/a")).ShouldBe((0, "saved"), run.Error);
+    }
+
     private static async Task<string> SaveAsync(UndoScene scene)
     {
         var path = Path.Combine(scene.Folder, "snapshot");
