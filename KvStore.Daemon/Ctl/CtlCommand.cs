@@ -40,8 +40,8 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <summary>Whether it moves so much data that one thread for all sockets could limit it.</summary>
     public virtual bool NeedsThroughput => false;
 
-    /// <summary>Whether an empty KVCTL_ENDPOINTS gets a warning. Commands that use no cluster need none.</summary>
-    public virtual bool WarnsOfFallback => true;
+    /// <summary>Whether it asks a cluster. A command that does not also runs with an empty KVCTL_ENDPOINTS.</summary>
+    public virtual bool UsesCluster => true;
 
     /// <summary>Whether the command supports --trace.</summary>
     public virtual bool KnowsTrace => false;

@@ -66,14 +66,14 @@ internal static class CtlMain
         prepare(command);
         try
         {
-            var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
+            var environment = command.UsesCluster ? streams.Environment : WithoutEmpty(streams.Environment);
+            var settings = tree.Global.Read(parse, environment, command.IsForOwnNode(parse));
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
             var origin = settings.IsProgram && command.ServesPrograms ? WriteOrigin.Program : command.OriginOf(parse);
             if (!command.FindsProgramItself) child = child?.Checked(streams.Environment);
             settings = settings with { Child = child, WriteOrigin = origin };
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
-            if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
             GlobalOptions.WarnOfIgnoredVariable(context);
             using var watchdog = child is null ? null : new WatchdogFeeder(streams.Environment);
             return Deliver(streams, await RunAsync(command, parse, context));
@@ -102,6 +102,9 @@ internal static class CtlMain
             return command.CodeOfFailure(ExitCode.Unclassified);
         }
     }
+
+    private static Func<string, string?> WithoutEmpty(Func<string, string?> environment) =>
+        name => environment(name) is { Length: > 0 } value ? value : null;
 
     private static void ConfigureSockets(CtlCommand command)
     {

@@ -17,13 +17,19 @@ public static class ConnectionSource
     private const string CredentialsVariable = "CREDENTIALS_DIRECTORY";
     private const string CredentialName = "kvd";
 
-    /// <param name="environment">Gives the value of a variable. An empty one counts as unset.</param>
+    /// <param name="environment">Gives the value of a variable.</param>
     /// <param name="endpoints">The value of --endpoints, if it was given.</param>
     /// <param name="tokenFile">The value of --token-file, if it was given.</param>
     /// <returns>Default options with the endpoints and credentials. Null if nothing names a cluster.</returns>
     /// <exception cref="FormatException">A value is invalid, or a token file cannot be read. The message never shows a secret.</exception>
     public static KvClientOptions? Find(Func<string, string?> environment, string? endpoints = null, string? tokenFile = null)
     {
+        if (endpoints is null && tokenFile is null && EmptyVariableOf(environment) is { } empty)
+        {
+            throw new FormatException(
+                $"{empty} is set but empty, so it names no cluster: set it, or unset it to use the default cluster");
+        }
+
         var named = endpoints is not null ? From("--endpoints", endpoints, Parse)
             : tokenFile is null ? From(EndpointsVariable, Variable(EndpointsVariable), Parse)
             : null;
@@ -55,6 +61,15 @@ public static class ConnectionSource
             return OptionsOf(TokenFile.Parse(text));
         return new() { Endpoints = EndpointText.Parse(text, out var error) ?? throw new FormatException(error) };
     }
+
+    /// <summary>A pipeline's missing secret expands to nothing, and the next source may name another cluster.</summary>
+    private static string? EmptyVariableOf(Func<string, string?> environment) =>
+        (environment(EndpointsVariable), environment(TokenFileVariable)) switch
+        {
+            ("", _) => EndpointsVariable,
+            (null, "") => TokenFileVariable,
+            _ => null,
+        };
 
     private static KvClientOptions Read(string path) => OptionsOf(TokenFile.Read(path));
 

@@ -38,7 +38,7 @@ internal sealed partial class SnapshotCopyCommand : CtlCommand
         + "It also verifies the newest snapshot by downloading it. It exits with 10 if it has copied the newest "
         + "snapshot with its increments, but could not copy or delete an older one.";
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override bool IsService => true;
 

@@ -19,7 +19,7 @@ internal sealed class SnapshotDrillCommand : CtlCommand
 
     public override bool NeedsThroughput => true;
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -21,7 +21,7 @@ internal sealed class SnapshotExportCommand : CtlCommand
 
     public override string Details => "The lines are those of 'kvctl export', but not in key order. They include records that have expired since.";
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

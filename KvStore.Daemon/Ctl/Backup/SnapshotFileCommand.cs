@@ -24,7 +24,7 @@ internal sealed class SnapshotFileCommand : CtlCommand
 
     public static SnapshotFileCommand Verify() => new("verify", "verify a snapshot and its increments", verifies: true);
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -17,7 +17,7 @@ internal sealed class SnapshotListCommand : CtlCommand
         "It exits with 10 if a file is missing, misplaced, incomplete or known to be corrupt. "
         + "To read all records, use 'kvctl snapshot verify'.";
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -40,9 +40,6 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
     public override bool NeedsThroughput => true;
 
-    /// <summary>The command warns by itself, once it knows that no message can get into the snapshot.</summary>
-    public override bool WarnsOfFallback => false;
-
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_path));
@@ -169,7 +166,6 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     /// <summary>Connects with retries, because the nightly job is unattended and must not fail when a node happens to restart.</summary>
     private static async Task<KvClient> ConnectAsync(CtlContext context, bool awaitsMerges = true)
     {
-        GlobalOptions.WarnOfFallback(context);
         var client = await context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
         if (awaitsMerges) await ClusterSurvey.AwaitMergesAsync(client, context);
         return client;

@@ -11,7 +11,7 @@ internal sealed class ClusterNewSecretCommand() : CtlCommand("new-secret", "prin
         "Nodes with this secret and the same cluster.members bootstrap a cluster without a command. "
         + "The secret gives full access.";
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -75,7 +75,7 @@ internal sealed class ImportCommand : CtlCommand
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
         if (parse.GetValue(_plan.Plan))
             return await new ImportPlan(format, prefix, ifAbsent, parse.GetValue(_allowEmpty), context).RunAsync(input, _plan.DetailOf(parse, context));
-        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, replaces: !ifAbsent, !parse.GetValue(_plan.Yes), context);
+        await ConfirmAsync(parse.GetValue(_prefix) is null ? null : prefix, !parse.GetValue(_plan.Yes), context);
         return await WriteAsync(input, prefix, mode, parse, context);
     }
 
@@ -142,13 +142,12 @@ internal sealed class ImportCommand : CtlCommand
         else if (await OverwriteWarning.MayHaveKeysAsync(client, prefix, mode, context)) context.Warn(undo.Warning);
     }
 
-    private static async Task ConfirmAsync(byte[]? prefix, bool replaces, bool asks, CtlContext context)
+    private static async Task ConfirmAsync(byte[]? prefix, bool asks, CtlContext context)
     {
         var doubt = prefix is [] ? "--prefix is empty, so the keys stay as in the input. If you mean that, leave it out" : KeyPrefix.GapOf(prefix);
         await Confirmation.WarnAsync(context, doubt, asks);
         if (KeyPrefix.EndsWithinName(prefix) && !EtcdKeys.Prefix.SequenceEqual(prefix))
             context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
-        if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
     }
 
     private static void Print(ImportDocument result, UndoOffer undo) => undo.Context.Print(

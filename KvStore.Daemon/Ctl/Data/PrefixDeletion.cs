@@ -22,15 +22,13 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
 
     public async Task<int> RunAsync()
     {
-        context.Warn(prefix[^1] == '*' ? null : KeyPrefix.OpenEndOf(prefix, []));
-        await Confirmation.AskAfterFallbackAsync(context, $"Delete all keys under '{KeyText.Display(prefix)}'");
         try
         {
             await using var client = await context.ConnectToAllAsync();
+            await KeyPrefix.CheckDeletionAsync(client, prefix, context);
             var undo = await DeleteAllAsync(client);
             var text = DeleteDocument.Text(Deleted) + undo.TextAfter(Deleted);
             context.Print(DeleteDocument.Json(prefix, Deleted, undo.IdAfter(Deleted)), text);
-            if (Deleted == 0 && prefix[^1] == '*') context.Say("kvctl: --prefix takes no wildcards: leave out the *");
             return ExitCode.Done;
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException)

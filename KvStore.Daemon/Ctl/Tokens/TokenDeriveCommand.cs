@@ -28,7 +28,7 @@ internal sealed class TokenDeriveCommand : CtlCommand
 
     public override string Details => "The string works once 'sudo kvctl token create NAME --secret-file FILE' has run in the cluster.";
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

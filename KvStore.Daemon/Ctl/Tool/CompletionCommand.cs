@@ -18,7 +18,7 @@ internal sealed class CompletionCommand : CtlCommand
         Arguments.Add(_shell);
     }
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

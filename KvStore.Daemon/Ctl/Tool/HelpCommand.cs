@@ -20,7 +20,7 @@ internal sealed class HelpCommand : CtlCommand
         Options.Add(_manual);
     }
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -15,7 +15,7 @@ internal sealed class SchemaCommand : CtlCommand
         Arguments.Add(_name);
     }
 
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

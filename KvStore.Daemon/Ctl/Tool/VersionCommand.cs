@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Tool;
 /// <summary>`version`: prints the version without contacting a node.</summary>
 internal sealed class VersionCommand() : CtlCommand("version", "print the version of kvctl", "kvctl version")
 {
-    public override bool WarnsOfFallback => false;
+    public override bool UsesCluster => false;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -20,7 +20,13 @@ function hold(key, acquire) {
 }
 
 async function call(urls, timeout, method, key, ...rest) {
-  if (method === "set_environment") return void Object.assign(process.env, key);
+  if (method === "set_environment") {
+    for (const [name, text] of Object.entries(key)) {
+      if (text === null) delete process.env[name];
+      else process.env[name] = text;
+    }
+    return;
+  }
   if (method === "set_clock_error") return void (Date.now = () => new Date().getTime() + key * 1000);
   const kv = clients.get(`${urls} ${timeout}`) ?? new Client(urls ?? undefined, { timeoutMs: timeout * 1000 });
   if (urls) clients.set(`${urls} ${timeout}`, kv);

@@ -27,8 +27,12 @@ class Blocking:
         self._open: dict[str, Any] = {}
         self._copies: dict[str, list[Any]] = {}
 
-    def set_environment(self, variables: dict[str, str]) -> None:
-        os.environ.update(variables)
+    def set_environment(self, variables: dict[str, str | None]) -> None:
+        for name, text in variables.items():
+            if text is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = text
         self._client.cache_clear()
 
     def set_clock_error(self, seconds: float) -> None:
@@ -97,7 +101,7 @@ class Node:
         self._pending: dict[str, Future[Any]] = {}
         threading.Thread(target=self._read, daemon=True).start()
 
-    def set_environment(self, variables: dict[str, str]) -> None:
+    def set_environment(self, variables: dict[str, str | None]) -> None:
         self.call(None, 0, "set_environment", variables)
 
     def set_clock_error(self, seconds: float) -> None:

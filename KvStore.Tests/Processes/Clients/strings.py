@@ -145,7 +145,7 @@ def check_malformed() -> None:
 def check_environment() -> None:
     def call(file: bytes, **variables: str) -> tuple[Any, ...]:
         pathlib.Path("kvd").write_bytes(file)
-        unset = dict.fromkeys(["KVCTL_ENDPOINTS", "KVCTL_TOKEN_FILE", "CREDENTIALS_DIRECTORY"], "")
+        unset = dict.fromkeys(["KVCTL_ENDPOINTS", "KVCTL_TOKEN_FILE", "CREDENTIALS_DIRECTORY"])
         driver.set_environment({**unset, **variables})
         return None, 30, "get", "k"
 
@@ -159,6 +159,9 @@ def check_environment() -> None:
     assert driver.call(*call(b"", KVCTL_ENDPOINTS=whole, KVCTL_TOKEN_FILE="kvd", CREDENTIALS_DIRECTORY=".")) is None
     assert driver.call(*call(string_of(dead).encode(), KVCTL_ENDPOINTS=good.host, KVCTL_TOKEN_FILE="kvd")) is None
     assert "with a token" in failure_of(*call(whole.encode(), KVCTL_ENDPOINTS=good.host, CREDENTIALS_DIRECTORY="."))
+    for empty in {"KVCTL_ENDPOINTS": ""}, {"KVCTL_TOKEN_FILE": ""}, {"KVCTL_ENDPOINTS": "", "KVCTL_TOKEN_FILE": "kvd"}:
+        assert "is set but empty" in failure_of(*call(whole.encode(), CREDENTIALS_DIRECTORY=".", **empty))
+    assert driver.call(*call(b"", KVCTL_ENDPOINTS=whole, KVCTL_TOKEN_FILE="")) is None
     assert "is set: pass the" in failure_of(*call(b"", CREDENTIALS_DIRECTORY="other"))
     for path, remedy in ("kvd", "token create"), (whole, "put that"), (SECRET, "its path"), ("/dev/zero", "64 KiB"):
         assert remedy in failure_of(*call(b"", KVCTL_TOKEN_FILE=path))

@@ -99,23 +99,26 @@ internal sealed class ServiceTokenTests
 
     [TestCase("KVCTL_ENDPOINTS")]
     [TestCase("KVCTL_TOKEN_FILE")]
-    public async Task An_empty_variable_falls_back_with_a_warning_and_a_question(string variable)
+    public async Task An_empty_variable_does_not_fall_back_to_the_credential(string variable)
     {
         await File.WriteAllTextAsync(_cluster.PathOf("kvd"), _token);
-        (await RunAsync(null, "put app/e/1 v")).Error.ShouldContain($"{variable} is empty");
-        (await RunAsync(null, "version")).Error.ShouldBe("");
-        var snapshot = _cluster.PathOf($"{variable}.kvsnap");
-        _cluster.OutputOf("snapshot", "save", snapshot);
-        (await RunAsync(null, "put app/e/1 changed")).Code.ShouldBe(0);
-        var declined = await RunAsync("n\n", $"snapshot restore {snapshot} --prefix app/e/ --overwrite");
-        declined.Error.ShouldContain("is not yes");
-        (await RunAsync(null, "get app/e/1")).Out.ShouldStartWith("changed");
-        (await RunAsync("n\n", "delete --prefix app/e/")).Code.ShouldBe(2);
-        (await RunAsync("yes\n", "delete --prefix app/e/")).Out.ShouldMatch("^Records deleted: 1.\nTo undo: ");
-        (await RunAsync(null, "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 0.\n");
+        var environment = new Dictionary<string, string> { ["CREDENTIALS_DIRECTORY"] = _cluster.PathOf("") };
+        (await RunAsync(null, "put app/e/1 v")).Code.ShouldBe(0);
+        environment[variable] = "";
+        foreach (var line in (string[])["put app/e/1 changed", "get app/e/1", "delete --prefix app/e/ --yes"])
+        {
+            foreach (var answer in (string?[])[null, "yes\n"])
+            {
+                var run = await RunAsync(answer, line);
+                (run.Code, run.Out).ShouldBe((2, ""), line);
+                run.Error.ShouldStartWith($"kvctl: {variable} is set but empty");
+            }
+        }
 
-        Task<CtlRun> RunAsync(string? answer, string line) => CtlRun.AnsweringAsync(
-            answer, line.Split(' '), new() { [variable] = "", ["CREDENTIALS_DIRECTORY"] = _cluster.PathOf("") });
+        _cluster.OutputOf("get", "app/e/1").ShouldBe("v");
+
+        Task<CtlRun> RunAsync(string? answer, string line) =>
+            CtlRun.AnsweringAsync(answer, line.Split(' '), environment);
     }
 
     [TestCase("exec --env other/")]

@@ -69,7 +69,7 @@ internal sealed class DefaultHistoryTests
         cluster.OutputOf("history", "show", "shop/K7").ShouldContain("delete    operator");
 
         // Now both write the very keys that the undo brings back, before its plan and during it.
-        undo = UndoScene.UndoOf(cluster.OutputOf("delete", "--prefix", "shop/K"));
+        undo = UndoScene.UndoOf(cluster.OutputOf("delete", "--prefix", "shop/K", "--yes"));
         await WriteAsync($"shop/K{taken++}");
         cluster.Operate(undo).ExitCode.ShouldBe(4);
         running = Task.Run(() => cluster.Operate([.. undo, "--skip-incomplete"]));

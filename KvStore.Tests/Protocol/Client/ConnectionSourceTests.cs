@@ -25,8 +25,8 @@ public sealed class ConnectionSourceTests
     [TearDown]
     public void RemoveTokens() => Directory.Delete(_directory, recursive: true);
 
-    [TestCase(null, null, "", "", "credential:1 03")]
-    [TestCase(null, null, "", "variable", "variable:1 02")]
+    [TestCase(null, null, null, null, "credential:1 03")]
+    [TestCase(null, null, null, "variable", "variable:1 02")]
     [TestCase(null, null, "e:1", "", "e:1 ")]
     [TestCase(null, null, "e:1", "variable", "e:1 02")]
     [TestCase(null, null, Token, "missing", $"a:1,b:2 {Secret}")]
@@ -38,16 +38,32 @@ public sealed class ConnectionSourceTests
     [TestCase("o:1", null, Token, "", "o:1 ")]
     [TestCase("o:1", null, Token, "variable", "o:1 02")]
     [TestCase("o:1", "option", "", "variable", "o:1 01")]
-    public void Options_come_before_variables_and_the_credential_is_last(string? endpoints, string? file, string variable, string fileVariable, string expected)
+    public void Options_come_before_variables_and_the_credential_is_last(
+        string? endpoints, string? file, string? variable, string? fileVariable, string expected)
     {
-        var environment = new Dictionary<string, string>
+        var environment = new Dictionary<string, string?>
         {
             ["KVCTL_ENDPOINTS"] = variable,
-            ["KVCTL_TOKEN_FILE"] = fileVariable.Length > 0 ? Path.Join(_directory, fileVariable) : "",
+            ["KVCTL_TOKEN_FILE"] = fileVariable is [_, ..] ? Path.Join(_directory, fileVariable) : fileVariable,
             ["CREDENTIALS_DIRECTORY"] = _directory,
         };
         var found = ConnectionSource.Find(environment.GetValueOrDefault, endpoints, file is null ? null : Path.Join(_directory, file))!;
         $"{string.Join(',', found.Endpoints)} {Convert.ToHexStringLower(found.Credentials?.Secret.ToArray() ?? [])}".ShouldBe(expected);
+    }
+
+    [TestCase("", null, "KVCTL_ENDPOINTS")]
+    [TestCase("", "variable", "KVCTL_ENDPOINTS")]
+    [TestCase(null, "", "KVCTL_TOKEN_FILE")]
+    public void An_empty_variable_does_not_lead_to_the_next_source(string? variable, string? fileVariable, string empty)
+    {
+        var environment = new Dictionary<string, string?>
+        {
+            ["KVCTL_ENDPOINTS"] = variable,
+            ["KVCTL_TOKEN_FILE"] = fileVariable,
+            ["CREDENTIALS_DIRECTORY"] = _directory,
+        };
+        Should.Throw<FormatException>(() => ConnectionSource.Find(environment.GetValueOrDefault))
+            .Message.ShouldStartWith($"{empty} is set but empty");
     }
 
     [Test]

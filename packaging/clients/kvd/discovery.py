@@ -23,6 +23,9 @@ _Cluster = tuple[list[urllib.parse.SplitResult], _Login]
 def _find_cluster() -> _Cluster:
     """Has the rules of kvctl: see "Finding the cluster" in docs/reference/command-line.md."""
     endpoints, token_file = os.environ.get("KVCTL_ENDPOINTS"), os.environ.get("KVCTL_TOKEN_FILE")
+    if endpoints == "" or (endpoints is None and token_file == ""):
+        empty = "KVCTL_ENDPOINTS" if endpoints == "" else "KVCTL_TOKEN_FILE"
+        raise ValueError(f"{empty} is set but empty, so it names no cluster: set it, or unset it")
     if endpoints and ("kvd://" in endpoints or not token_file):
         return _from("KVCTL_ENDPOINTS", _parse_cluster, endpoints)
     if token_file:

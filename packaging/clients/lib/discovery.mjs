@@ -12,6 +12,10 @@ export const SOURCES = "pass the kvd:// connection string that 'kvctl token crea
 /** Has the rules of kvctl: see "Finding the cluster" in docs/reference/command-line.md. */
 export function findCluster() {
   const { KVCTL_ENDPOINTS: endpoints, KVCTL_TOKEN_FILE: tokenFile, CREDENTIALS_DIRECTORY: directory } = env;
+  if ((endpoints ?? tokenFile) === "") {
+    const empty = endpoints === "" ? "KVCTL_ENDPOINTS" : "KVCTL_TOKEN_FILE";
+    throw new TypeError(`${empty} is set but empty, so it names no cluster: set it, or unset it`);
+  }
   if (endpoints && (endpoints.includes("kvd://") || !tokenFile)) {
     return parseFrom("KVCTL_ENDPOINTS", parseCluster, endpoints);
   }

@@ -68,7 +68,6 @@ internal sealed class GlobalOptions
         var manual = environment(ManualVariable) ?? "";
         if (manual is not ("" or "true" or "false"))
             throw new UsageException($"{ManualVariable}: '{manual}' is neither true nor false");
-        var isNamed = (endpoints ?? tokenFile) is not null;
         return new Settings
         {
             Endpoints = cluster is null ? [isForOwnNode ? OwnNode.Socket() : OwnNode.Endpoint()] : [.. cluster.Endpoints],
@@ -83,16 +82,8 @@ internal sealed class GlobalOptions
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             IsProgram = manual == "false" || (manual == "" && environment(HeldLock.Variable) is { Length: > 0 }),
             Inherited = [.. VariablesFor(endpoints, tokenFile)],
-            EmptyVariable = isNamed ? null : EmptyVariableOf(heeded),
             IgnoredVariable = isForOwnNode && cluster is null ? OtherClusterVariableOf(environment) : null,
         };
-    }
-
-    public static void WarnOfFallback(CtlContext context)
-    {
-        if (context.Settings.EmptyVariable is not { } name) return;
-        var used = string.Join(',', context.Settings.Endpoints);
-        context.Say($"kvctl: {name} is empty, so kvctl uses the cluster at {used}. If you mean that, unset {name}");
     }
 
     /// <summary>It never repeats the variable's value, which may be a connection string.</summary>
@@ -123,14 +114,6 @@ internal sealed class GlobalOptions
         {
             ({ Length: > 0 }, _) => ConnectionSource.EndpointsVariable,
             (_, { Length: > 0 }) => ConnectionSource.TokenFileVariable,
-            _ => null,
-        };
-
-    private static string? EmptyVariableOf(Func<string, string?> environment) =>
-        (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
-        {
-            ("", _) => ConnectionSource.EndpointsVariable,
-            (null, "") => ConnectionSource.TokenFileVariable,
             _ => null,
         };
 
@@ -201,9 +184,6 @@ internal sealed class GlobalOptions
 
         /// <summary>The variables that make a kvctl inside <see cref="Child"/> use this cluster. Null unsets.</summary>
         public IReadOnlyList<(string Name, string? Value)> Inherited { get; init; } = [];
-
-        /// <summary>The variable that would have named the cluster, if it is set but empty.</summary>
-        public string? EmptyVariable { get; init; }
 
         /// <summary>The variable that names a cluster, if the command asks the local node all the same.</summary>
         public string? IgnoredVariable { get; init; }

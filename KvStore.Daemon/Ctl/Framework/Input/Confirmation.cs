@@ -28,8 +28,4 @@ internal static class Confirmation
         context.Warn(doubt);
         return doubt is not null && asks ? AskAsync(context, "Continue?") : Task.CompletedTask;
     }
-
-    /// <summary>Asks if a variable that names the cluster is empty.</summary>
-    public static Task AskAfterFallbackAsync(CtlContext context, string action) =>
-        context.Settings.EmptyVariable is null ? Task.CompletedTask : AskAsync(context, $"{action} in that cluster?");
 }

@@ -1,5 +1,7 @@
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Framework.Input;
@@ -7,6 +9,8 @@ namespace KvStore.Daemon.Ctl.Framework.Input;
 /// <summary>Finds the mistakes that make a prefix cover other keys than the user meant.</summary>
 internal static class KeyPrefix
 {
+    private const string AsItIs = "use the prefix as it is";
+
     /// <summary>Whether a byte continues a name, or closes one as the brace of {shop} does. A separator does neither.</summary>
     public static bool IsInName(byte letter) =>
         char.IsAsciiLetterOrDigit((char)letter) || letter >= 0x80 || "}])>'\" \r\n*?"u8.Contains(letter);
@@ -39,10 +43,76 @@ internal static class KeyPrefix
         return $"the prefix '{KeyText.Display(prefix)}' ends within a name, so it also covers longer names{example}";
     }
 
+    /// <summary>Returns the doubt about a prefix that covers a longer name, as user/4 covers user/42, or null.</summary>
+    /// <param name="keys">The keys among which it looks for such a neighbour.</param>
+    /// <param name="insistence">See <see cref="Doubt.Insistence"/>.</param>
+    public static Doubt? NeighbourOf(byte[] prefix, IEnumerable<byte[]> keys, string insistence)
+    {
+        if (!CanHaveNeighbours(prefix)) return null;
+        var covered = keys.Where(key => key.AsSpan().StartsWith(prefix)).ToList();
+        var isNested = covered.Exists(key => key.AsSpan().ContainsAny("/:"u8));
+        if (covered.Find(key => key.Length > prefix.Length && Continues(key[prefix.Length])) is not { } neighbour)
+            return null;
+        var text = KeyText.Display(prefix);
+        return new Doubt(
+            $"the prefix '{text}' ends within a name, so it also covers '{KeyText.Display(neighbour)}'",
+            $"End it with a separator, as in '{text}/'", insistence);
+
+        // These three separate the parts of DB_HOST, but shop-eu/a has the name shop-eu. A hash tag ends at its brace.
+        bool Continues(byte next) => IsInName(next) || (isNested && prefix[^1] != '}' && "-_."u8.Contains(next));
+    }
+
+    /// <summary>Returns the first key for each byte that follows the prefix, which shows any neighbour.</summary>
+    public static async Task<List<byte[]>> SampleAsync(KvClient client, byte[] prefix, CtlContext context)
+    {
+        var keys = new List<byte[]>();
+        if (context.Settings.Insists || !CanHaveNeighbours(prefix)) return keys;
+        byte[] start = [.. prefix, 0];
+        while (await FirstKeyAsync(client, prefix, start, context) is { } key)
+        {
+            keys.Add(key);
+            if (IsInName(key[prefix.Length])) break;
+            start[^1] = (byte)(key[prefix.Length] + 1);
+        }
+
+        return keys;
+    }
+
+    /// <exception cref="UsageException">The prefix covers a neighbour, or a slip makes it miss all keys.</exception>
+    public static async Task CheckDeletionAsync(KvClient client, byte[] prefix, CtlContext context)
+    {
+        Doubt.Refuse(NeighbourOf(prefix, await SampleAsync(client, prefix, context), "delete that key, too"), context);
+        if ((WildcardOf(prefix) ?? EmptyPartOf(prefix)) is { } slip
+            && await FirstKeyAsync(client, prefix, [], context) is null)
+            Doubt.Refuse(slip, context);
+    }
+
+    /// <summary>Returns the doubt about a prefix that looks like a pattern, or null.</summary>
+    public static Doubt? WildcardOf(ReadOnlySpan<byte> prefix) => prefix.Contains((byte)'*')
+        ? new Doubt($"the prefix '{KeyText.Display(prefix)}' takes no wildcards", "Leave out the *", AsItIs)
+        : null;
+
+    /// <summary>Returns the doubt about a prefix in which a shell variable seems to have been empty, or null.</summary>
+    public static Doubt? EmptyPartOf(ReadOnlySpan<byte> prefix) =>
+        prefix.Count("//"u8) > prefix.Count("://"u8) || prefix.StartsWith("{}"u8)
+            ? new Doubt($"the prefix '{KeyText.Display(prefix)}' has an empty part", "Check its variables", AsItIs)
+            : null;
+
     /// <summary>Returns the warning for a prefix in which a shell variable seems to have been empty, or null.</summary>
     public static string? GapOf(ReadOnlySpan<byte> prefix)
     {
         var hasGap = prefix.Count("//"u8) > prefix.Count("://"u8) || prefix.StartsWith("{}"u8);
         return hasGap ? $"the prefix '{KeyText.Display(prefix)}' has an empty part: check its shell variables" : null;
+    }
+
+    /// <summary>The keys of the etcd listener follow their hash tag without a separator.</summary>
+    private static bool CanHaveNeighbours(byte[] prefix) =>
+        EndsWithinName(prefix) && prefix.Length < Limits.KeyBytes && !EtcdKeys.Prefix.SequenceEqual(prefix);
+
+    private static async Task<byte[]?> FirstKeyAsync(KvClient client, byte[] prefix, byte[] start, CtlContext context)
+    {
+        var request = new ScanRequest { Prefix = prefix, Start = start, KeysOnly = true, LimitRecords = 1 };
+        return await context.ScanAsync(client, request).SelectMany(page => page.Records)
+            .Select(record => record.Key.ToArray()).FirstOrDefaultAsync(context.Interrupted);
     }
 }

@@ -79,7 +79,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
             new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
     }
 
-    /// <summary>Names the skipped keys, and warns. It asks about deletions, and about a doubtful cluster.</summary>
+    /// <summary>Names the skipped keys, and warns. It asks about deletions.</summary>
     /// <param name="isListed">Whether the user sees the list of changes already.</param>
     /// <exception cref="UsageException">The answer is not yes.</exception>
     public async Task ConfirmAsync(UndoOffer undo, bool isListed)
@@ -101,8 +101,6 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
             if (Asks) await Confirmation.AskAsync(context, $"{counts} Continue?");
             else context.Say(counts);
         }
-
-        if (plan.Counts.Written > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
     }
 
     /// <summary>Returns the exit status after all writes.</summary>

@@ -199,11 +199,10 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
-    public async Task The_deletion_of_the_whole_keyspace_says_what_it_covers()
+    public async Task The_deletion_of_the_whole_keyspace_needs_no_separator()
     {
         _etcd.Write("k/old");
         var run = await _gateway.RunAsync("delete", "--prefix", "{etcd}", "--yes");
-        run.Error.ShouldStartWith("kvctl: the prefix '{etcd}' covers all keys of the etcd listener\n");
         (run.Code, Stored.Count).ShouldBe((ExitCode.Done, 0));
     }
 

@@ -17,7 +17,8 @@ internal sealed class PrefixTests
         (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/")).Out.ShouldBe("Records deleted: 2.\n");
         ScanRequest.Decode(node.Only(FrameType.Scan)).Consistency.ShouldBe(ReadConsistency.Quorum);
         (await CtlRun.AtAsync(node, "scan", "--keys-only")).Out.ShouldBe("b\ntmp\ntmp0\n");
-        (await CtlRun.AtAsync(node, "delete", "--prefix", "dG1w", "--key-base64", "--json")).Document.GetProperty("deleted").GetString().ShouldBe("2");
+        (await CtlRun.AtAsync(node, "delete", "--prefix", "dG1w", "--key-base64", "--json", "--yes"))
+            .Document.GetProperty("deleted").GetString().ShouldBe("2");
     }
 
     [Test]
@@ -28,7 +29,7 @@ internal sealed class PrefixTests
         await CtlRun.OfAsync(["import", "-", "--endpoints", node.Address, "--timeout", "30s"], [], System.Text.Encoding.UTF8.GetBytes(lines));
         (await CtlRun.AtAsync(node, "scan", "k", "--count")).Out.ShouldBe("10001\n");
         (await CtlRun.AtAsync(node, "scan", "--count", "--limit", "7", "--json")).Document.GetProperty("records").GetString().ShouldBe("7");
-        (await CtlRun.AtAsync(node, "delete", "--prefix", "k")).Out.ShouldBe("Records deleted: 10,001.\n");
+        (await CtlRun.AtAsync(node, "delete", "--prefix", "k", "--yes")).Out.ShouldBe("Records deleted: 10,001.\n");
         (await CtlRun.AtAsync(node, "scan", "--count")).Out.ShouldBe("0\n");
     }
 
@@ -40,7 +41,7 @@ internal sealed class PrefixTests
         node.On(FrameType.Write, _ => Interlocked.Increment(ref writes) == 1
             ? ScriptedReply.Of(FrameType.WriteReply, output => WriteReply.Encode(output, Samples.StrongWrite))
             : ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.Unauthorized, "no", isWrite: true).Encode));
-        var run = await CtlRun.AtAsync(node, "delete", "--prefix", "k");
+        var run = await CtlRun.AtAsync(node, "delete", "--prefix", "k", "--yes");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);
         run.Error.ShouldContain("repeat the command");
     }
@@ -50,7 +51,47 @@ internal sealed class PrefixTests
     {
         await using var node = await FilledAsync("tmp/a");
         (await CtlRun.AtAsync(node, "delete", "tmp/*")).Error.ShouldContain("use --prefix");
-        (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/*")).Error.ShouldContain("leave out the *");
+        (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/*")).Error.ShouldContain("Leave out the *");
+    }
+
+    [TestCase("user/4", "user/4/name user/42/name", "also covers 'user/42/name'")]
+    [TestCase("user/4", "user/42/name", "also covers 'user/42/name'")]
+    [TestCase("user:4", "user:4 user:4:name user:4a", "also covers 'user:4a'")]
+    [TestCase("shop", "shop-eu/a shop/a", "also covers 'shop-eu/a'")]
+    [TestCase("shop", "shop/a shop_old", "also covers 'shop_old'")]
+    [TestCase("{shop}", "{shop}/a {shop}2/a", "also covers '{shop}2/a'")]
+    [TestCase("user/*/name", "user/4/name", "takes no wildcards")]
+    [TestCase("shop//", "shop/test/a", "has an empty part")]
+    public async Task A_prefix_that_covers_other_keys_than_meant_is_refused(string prefix, string keys, string cause)
+    {
+        await using var node = await FilledAsync(keys.Split(' '));
+        string[] words = ["delete", "--prefix", prefix, "--endpoints", node.Address];
+        foreach (var answer in (string?[])[null, "yes\n"])
+        {
+            var run = await CtlRun.AnsweringAsync(answer, words, []);
+            run.Code.ShouldBe(ExitCode.Usage);
+            run.Error.ShouldContain(cause);
+        }
+
+        (await CtlRun.AtAsync(node, "scan", "--keys-only")).Out.ShouldBe(keys.Replace(' ', '\n') + "\n");
+        (await CtlRun.AnsweringAsync(null, [.. words, "--yes"], [])).Code.ShouldBe(ExitCode.Done);
+    }
+
+    [TestCase("user/4", "user/4 user/4/name", null)]
+    [TestCase("user/4", "user/4/name", "")]
+    [TestCase("session", "session:1 session:2", null)]
+    [TestCase("bench", "bench-01 bench-02", null)]
+    [TestCase("{shop}", "{shop}.lock {shop}/a", null)]
+    [TestCase("{etcd}", "{etcd}a/b", null)]
+    [TestCase("glob/*", "glob/*.txt", "")]
+    [TestCase("a//", "a//b", null)]
+    public async Task A_prefix_without_a_neighbour_is_deleted_without_a_word(string prefix, string keys, string? answer)
+    {
+        await using var node = await FilledAsync([.. keys.Split(' '), "user/5"]);
+        var run = await CtlRun.AnsweringAsync(answer, ["delete", "--prefix", prefix, "--endpoints", node.Address], []);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Error.ShouldNotContain("the prefix");
+        (await CtlRun.AtAsync(node, "scan", "--keys-only")).Out.ShouldBe("user/5\n");
     }
 
     [Test]

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
@@ -23,6 +24,31 @@ internal sealed class EmptyVariableTests
         var run = await CtlRun.AtAsync(node, line.Split(' '));
         (run.Code, node.Received.Count).ShouldBe((ExitCode.Usage, 0));
         run.Error.ShouldContain(message);
+    }
+
+    [TestCase("--endpoints")]
+    [TestCase("--token-file")]
+    public void An_empty_option_names_no_cluster(string option)
+    {
+        var tree = new CommandTree();
+        var parse = tree.Parse(["get", "k", option, ""]);
+        Should.Throw<UsageException>(() => tree.Global.Read(parse, _ => null, isForOwnNode: false))
+            .Message.ShouldStartWith(option);
+    }
+
+    [TestCase("version", "", null)]
+    [TestCase("put k v --endpoints NODE", "", null)]
+    [TestCase("put k v", "NODE", null)]
+    [TestCase("delete --prefix k/", "NODE", "")]
+    public async Task An_empty_variable_that_decides_nothing_passes(string line, string endpoints, string? answer)
+    {
+        await using var node = ScriptedNode.Whole();
+        var run = await CtlRun.AnsweringAsync(
+            answer, WithNode(line).Split(' '),
+            new() { ["KVCTL_ENDPOINTS"] = WithNode(endpoints), ["KVCTL_TOKEN_FILE"] = "" });
+        (run.Code, run.Error).ShouldBe((ExitCode.Done, ""));
+
+        string WithNode(string text) => text.Replace("NODE", node.Address, StringComparison.Ordinal);
     }
 
     [Test]

@@ -69,7 +69,7 @@ internal sealed class UnknownOptionTests
     public void An_empty_or_invalid_socket_does_not_silently_lead_to_the_local_node()
     {
         var tree = new CommandTree();
-        Read("").EmptyVariable.ShouldBe("KVCTL_ENDPOINTS");
+        Should.Throw<UsageException>(() => Read("")).Message.ShouldStartWith("KVCTL_ENDPOINTS is set but empty");
         Should.Throw<UsageException>(() => Read($"/{new string('a', 5_000)}")).Message.ShouldStartWith("KVCTL_ENDPOINTS");
 
         GlobalOptions.Settings Read(string value) => tree.Global.Read(
