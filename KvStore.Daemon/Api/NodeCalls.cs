@@ -65,7 +65,9 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
         return await GetAsync(key, consistency);
     }
 
-    public Task<ScanPage> ScanAsync(ScanRequest scan) => Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode);
+    /// <param name="isKept">Whether the page takes memory until the request ends.</param>
+    public Task<ScanPage> ScanAsync(ScanRequest scan, bool isKept = true) =>
+        Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode, isKept: isKept);
 
     /// <param name="isKept">Whether the page takes memory until the request ends.</param>
     public Task<KeyHistoryReply> HistoryAsync(KeyHistoryRequest request, bool isKept = true) => Send(

@@ -87,7 +87,8 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
         $"the history has not kept the value that {Quoted(key)} had then, because " + record.ValueBytes switch
         {
             0 => "it has expired",
-            > RecordedChange.MaxValueBytes => $"it keeps no value above {RecordedChange.MaxValueBytes >> 10} KiB",
+            > RecordedChange.MaxValueBytes => $"it is above {RecordedChange.MaxValueBytes >> 10} KiB, and a program "
+                + $"replaced it, the history lacked room, or the feature level was below {FeatureLevel.LargeValues}",
             _ => $"one write replaced or deleted more than {HistoryPolicy.BaselineBytesAtLevel4 >> 20} MiB of values "
                 + $"({HistoryPolicy.BaselineBytes >> 20} MiB before feature level 4)",
         },
@@ -101,6 +102,13 @@ internal sealed record Obstacle(ObstacleKind Kind, string Reason, string Advice)
     public static Obstacle WrittenByProgram(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.WrittenByProgram,
         $"a program has written {Quoted(key)} since, and a rollback leaves that write as it is", UseRevision);
+
+    public static Obstacle Unrecorded(ReadOnlyMemory<byte> key) => new(
+        ObstacleKind.WrittenByProgram,
+        $"a program has written {Quoted(key)} since, and only a backup has what it was at that time", RestoreKey);
+
+    public static Obstacle MoreUnrecorded(ReadOnlyMemory<byte> prefix) => new(
+        ObstacleKind.WrittenByProgram, $"programs have written further keys under {Quoted(prefix)}", UseBackup);
 
     public static Obstacle ChangedMeanwhile(ReadOnlyMemory<byte> key) => new(
         ObstacleKind.Changed,

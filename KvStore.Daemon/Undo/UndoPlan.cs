@@ -45,9 +45,9 @@ internal sealed class UndoPlan(int partitions)
             .Select(author => $"{author}").Order(StringComparer.Ordinal),
     ];
 
-    /// <summary>The warnings that the plan may undo more than one mistake.</summary>
+    /// <summary>Says whose changes the plan undoes, if that may be more than one mistake.</summary>
     /// <param name="token">The name of the user's token, or empty.</param>
-    public IEnumerable<string> Doubts(string token)
+    public IEnumerable<string> Reach(string token)
     {
         if (Authors is { Count: > 1 } authors)
         {
@@ -77,7 +77,7 @@ internal sealed class UndoPlan(int partitions)
         {
             var nested = Spoken.And(Policies.All[1..].Select(policy => Obstacle.Quoted(policy.Prefix)).DefaultIfEmpty(""));
             var where = Policies.HasOrdinary ? $"outside {nested}" : "here";
-            yield return $"only manual changes are recorded {where}, so a key that only programs have written stays";
+            yield return $"only manual changes are recorded {where}, so a key that a program has deleted stays deleted";
         }
 
         if (Steps.FindAll(step => step is { IsAssumed: true, Write: null, Obstacle: null }) is [var first, ..] absent)

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Undo;
 
@@ -17,7 +18,10 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
         .Add("current_value", Shape.Bytes.OrNull(), CurrentOf, "the present value; null without one, and above 256 KiB")
         .Add("authors", Shape.Texts, step => step.AuthorNames, "human-readable authors of the changes that it undoes")
         .Add("note", Shape.Text.OrNull(), step => step.Note,
-            "human-readable: what the plan assumes when it deletes the key");
+            "human-readable: what the plan assumes when it deletes the key")
+        .Add("current_bytes", Shape.Integer.OrNull(), step => step.CurrentBytes, "the size of the present value")
+        .Add("current_expires_at", Shape.OptionalMoment, step => step.CurrentExpiresAtMs ?? 0,
+            "when the present record expires; null: never");
 
     private static readonly Fields<List<UndoStep>> s_batch = new Fields<List<UndoStep>>()
         .Add("steps", s_step.List, batch => batch, "the writes of one atomic batch");
@@ -34,7 +38,7 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
         .Add("skipped_keys", s_skipped.List, document => document.Skipped, "the keys that it cannot restore");
 
     private readonly List<List<UndoStep>> _batches =
-        BatchSplit.Of(plan.Written, partitions, step => step.Write!.Value, step => step.CurrentValue?.Length ?? 0);
+        BatchSplit.Of(plan.Written, partitions, step => step.Write!.Value, step => step.CurrentBytes ?? 0);
 
     /// <summary>The stamp for the plan's own writes.</summary>
     public ChangeStamp? Stamp { get; init; } = ChangeStamp.For(plan.Written.Count());
@@ -42,13 +46,16 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
     /// <summary>The name of the caller's token, or empty.</summary>
     public string Token { get; init; } = "";
 
+    /// <inheritdoc cref="KeyHistoryReply.LargestValue"/>
+    public int LargestValue { get; init; } = Limits.ValueBytes;
+
     private string? Change => Stamp is { } stamp ? $"{stamp} {plan.Message}" : null;
 
     private IEnumerable<UndoStep> Skipped => plan.Steps.Where(step => step.Obstacle is not null);
 
     public static string JsonSchema() => s_fields.JsonSchema(Schema, "The conditional writes of an undo or a rollback.");
 
-    public DocumentWriter Json() => s_fields.Json(Schema, this);
+    public DocumentWriter Json(bool isCompact = false) => s_fields.Json(Schema, this, isCompact);
 
     private static ReadOnlyMemory<byte>? ValueOf(UndoStep step) =>
         step.Write is { Kind: WriteKind.Put } put ? put.Value : default(ReadOnlyMemory<byte>?);
@@ -61,9 +68,9 @@ internal sealed class UndoPlanDocument(UndoPlan plan, int partitions)
     private IEnumerable<string> Warnings()
     {
         string?[] ofSeveral = _batches.Count > 1 ? [BatchSplit.NotAtomic, plan.RiskOfInterruption()] : [];
-        var large = plan.Written.Any(step => step.CurrentBytes > RecordedChange.MaxValueBytes)
-            ? $"this replaces a value above {RecordedChange.MaxValueBytes >> 10} KiB, which no undo can bring back"
+        var large = plan.Written.Any(step => step.CurrentBytes > LargestValue)
+            ? $"this replaces a value above {HumanText.Bytes((ulong)LargestValue)}, which no undo can bring back"
             : null;
-        return plan.Doubts(Token).Concat(plan.Notes()).Concat(ofSeveral.Append(large).OfType<string>());
+        return plan.Reach(Token).Concat(plan.Notes()).Concat(ofSeveral.Append(large).OfType<string>());
     }
 }

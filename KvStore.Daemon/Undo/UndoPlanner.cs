@@ -25,6 +25,9 @@ internal sealed class UndoPlanner(
     /// <summary>Gets the size of what the planner keeps from a scan. It may throw.</summary>
     public Action<int>? Reserve { get; init; }
 
+    /// <summary>Finds the keys that a rollback cannot restore, because no history has the writes of programs.</summary>
+    public UnrecordedWrites? Unrecorded { get; init; }
+
     /// <summary>
     /// If there are any, it searches for commands only under these prefixes. None of them begins with another.
     /// </summary>
@@ -64,7 +67,7 @@ internal sealed class UndoPlanner(
         await foreach (var page in PagesAsync(values))
         {
             foreach (var some in page.Keys.Where(history => history.Changes.Any(command.Has)).Chunk(AtOnce))
-                await AddAsync(plan, some, (history, current) => UndoOf(history, command, current));
+                await AddAsync(plan, some, (history, current) => UndoOfAsync(history, command, current));
         }
 
         if (plan.Steps.Count < command.Stamp.Keys)
@@ -87,7 +90,7 @@ internal sealed class UndoPlanner(
             hasChanges |= page.Keys.Count > 0;
             foreach (var history in page.Keys) commands.Add(history.Key, ChangesAfter(history, point));
             foreach (var some in page.Keys.Chunk(AtOnce))
-                await AddAsync(plan, some, (history, current) => RollbackOf(history, point, current));
+                await AddAsync(plan, some, (history, current) => RollbackOfAsync(history, point, current));
         }
 
         // A key whose whole history was dropped leaves no trace but the time of its policy.
@@ -103,6 +106,8 @@ internal sealed class UndoPlanner(
 
         if (plan.Policies.HasManual && !hasChanges) throw Refusals.NothingRecorded(prefix);
         RequireComplete(plan, obstacle => obstacle.IsInHistory, "rolls back the other keys", commands);
+        if (plan.Policies.HasManual && Unrecorded is not null)
+            plan.Steps.AddRange(await Unrecorded.SinceAsync(prefix, point, plan));
         return plan;
     }
 
@@ -116,13 +121,13 @@ internal sealed class UndoPlanner(
         var (plan, commands) = (new UndoPlan(histories.Partitions), new CommandList());
         if (point is { Version: null }) commands.Add(history.Key, ChangesAfter(history, point));
         if (obstacle is not null) throw Refusals.Of(obstacle, commands);
-        await AddAsync(plan, [history], (_, current) => RollbackOf(history, point, current));
+        await AddAsync(plan, [history], (_, current) => RollbackOfAsync(history, point, current));
         plan.RevertsProgram = history.IsManual && point?.Version is not null
             && Enumerable.Range(past.Next, history.Changes.Count - past.Next).Any(at => ShowsProgram(history, at));
         return plan.Steps is [{ Obstacle: { IsInHistory: true } unknown }] ? throw unknown.Refusal() : plan;
     }
 
-    private UndoStep UndoOf(KeyHistory history, RecordedCommand command, ReadResult current)
+    private async Task<UndoStep?> UndoOfAsync(KeyHistory history, RecordedCommand command, ReadResult current)
     {
         var changes = history.Changes.ToList();
         var last = changes.FindLastIndex(command.Has);
@@ -130,12 +135,17 @@ internal sealed class UndoPlanner(
         // A command that repeats a write after a lost reply changes the key twice.
         var first = changes.FindLastIndex(last, change => !command.Has(change)) + 1;
         var later = last < changes.Count - 1 && changes[^1].Kind != RecordedChangeKind.Baseline ? changes[^1] : null;
-        var conflict = UndoStep.Matches(current, changes[last], nowMs) ? null : Obstacle.ChangedSince(history.Key, later);
-        return UndoStep.Of(history, Verdict.Before(history, first), last + 1, current, conflict, nowMs);
+
+        // An undo of a later command may have brought the written value back, under another revision.
+        var written = current.Value.Length == changes[last].ValueBytes
+            ? await WithValueAsync(history, changes[last], current)
+            : changes[last];
+        var conflict = UndoStep.Matches(current, written, nowMs) ? null : Obstacle.ChangedSince(history.Key, later);
+        return await StepOfAsync(history, Verdict.Before(history, first), last + 1, current, conflict);
     }
 
     /// <summary>Returns null for a key that has not changed since the point.</summary>
-    private UndoStep? RollbackOf(KeyHistory history, HistoryPoint? point, ReadResult current)
+    private async Task<UndoStep?> RollbackOfAsync(KeyHistory history, HistoryPoint? point, ReadResult current)
     {
         var past = TargetOf(history, point);
         if (past.Obstacle is not null) return new UndoStep(history.Key) { Obstacle = past.Obstacle };
@@ -143,8 +153,19 @@ internal sealed class UndoPlanner(
         var newest = history.Changes[^1];
         var isAsRead = current.Found ? current.Revision == newest.Revision : !newest.Found || newest.ExpiresAtMs is not null;
         var conflict = isAsRead ? null : Obstacle.ChangedMeanwhile(history.Key);
-        return UndoStep.Of(history, past, history.Changes.Count, current, conflict, nowMs);
+        return await StepOfAsync(history, past, history.Changes.Count, current, conflict);
     }
+
+    private async Task<UndoStep> StepOfAsync(
+        KeyHistory history, Verdict past, int end, ReadResult current, Obstacle? conflict)
+    {
+        if (past.Record is { } record) past = past with { Record = await WithValueAsync(history, record, current) };
+        return UndoStep.Of(history, past, end, current, conflict, nowMs);
+    }
+
+    /// <summary>A large value enters the history only when it is replaced.</summary>
+    private Task<RecordedChange> WithValueAsync(KeyHistory history, RecordedChange change, in ReadResult current) =>
+        current.Revision == change.Revision ? Task.FromResult(change) : histories.WithValueAsync(history.Key, change);
 
     /// <summary>Returns the record that a rollback wants. Only a revision replaces an unrecorded write.</summary>
     private Verdict TargetOf(KeyHistory history, HistoryPoint? point)
@@ -176,12 +197,12 @@ internal sealed class UndoPlanner(
         }
     }
 
-    private async Task AddAsync(UndoPlan plan, KeyHistory[] keys, Func<KeyHistory, ReadResult, UndoStep?> stepOf)
+    private async Task AddAsync(UndoPlan plan, KeyHistory[] keys, Func<KeyHistory, ReadResult, Task<UndoStep?>> stepOf)
     {
         foreach (var (history, current) in keys.Zip(await read(Array.ConvertAll(keys, history => history.Key))))
         {
             if (current.Error != KvError.None) throw current.Failure;
-            if (stepOf(history, current) is not { } step) continue;
+            if (await stepOf(history, current) is not { } step) continue;
             Reserve?.Invoke(StepBytes + step.Key.Length + (step.Write?.Value.Length ?? 0));
             plan.Steps.Add(step);
         }

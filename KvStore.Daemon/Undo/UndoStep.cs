@@ -12,7 +12,9 @@ internal sealed record UndoStep(ReadOnlyMemory<byte> Key)
     /// <summary>The size of the key's present value. Null if it has no record, or was not read.</summary>
     public int? CurrentBytes { get; private init; }
 
-    /// <summary>The value that the write replaces, unless it is too large for a history.</summary>
+    public ulong? CurrentExpiresAtMs { get; private init; }
+
+    /// <summary>The value that the write replaces, unless it is too large to show.</summary>
     public byte[]? CurrentValue { get; private init; }
 
     /// <summary>The authors of the changes that it undoes.</summary>
@@ -47,6 +49,7 @@ internal sealed record UndoStep(ReadOnlyMemory<byte> Key)
         var step = new UndoStep(key)
         {
             CurrentBytes = current.Found ? current.Value.Length : null,
+            CurrentExpiresAtMs = current.ExpiresAtMs,
             Authors = [.. undone.Select(change => change.By).Distinct()],
             ChangedMs = undone.FirstOrDefault()?.TimeMs,
             IsAssumed = past.IsAssumed,

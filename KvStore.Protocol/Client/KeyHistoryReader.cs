@@ -30,6 +30,20 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
         throw NotEnabled(key.Span);
     }
 
+    /// <summary>Adds its large value to a change, if it has one and the history has kept that.</summary>
+    public async Task<RecordedChange> WithValueAsync(ReadOnlyMemory<byte> key, RecordedChange change)
+    {
+        if (!change.LacksLargeValue || level.Number < FeatureLevel.LargeValues) return change;
+        var reply = await AskAsync(new KeyHistoryRequest(HistoryScope.LargeValue, key)
+        {
+            Partition = KeyPartition.Of(key.Span, partitions),
+            Index = change.Revision.Index,
+        }).ConfigureAwait(false);
+        return reply.Keys is [{ Changes: [var kept] }] && kept.Revision == change.Revision
+            ? change with { Value = kept.Value }
+            : change;
+    }
+
     /// <summary>Asks one partition for the policies that apply to a key or under a prefix, and for the cluster's clock.</summary>
     public Task<KeyHistoryReply> PoliciesAsync(ReadOnlyMemory<byte> prefix) => IsSupported
         ? AskAsync(new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) })

@@ -84,6 +84,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose nodes read a scan with a <see cref="ListingFilter"/>.</summary>
     internal const byte Listings = 7;
 
+    /// <summary>The level whose key histories keep values above <see cref="RecordedChange.MaxValueBytes"/>.</summary>
+    internal const byte LargeValues = 8;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.
@@ -97,6 +100,7 @@ public sealed record FeatureLevel(byte Number, string Release)
         new(5, "0.5"),
         new(6, "0.6"),
         new(7, "0.7"),
+        new(8, "0.8"),
     ];
 
     public static FeatureLevel First => s_all[0];

@@ -22,7 +22,7 @@ public enum RecordedChangeKind : byte
 /// <summary>One change of a key, and the record that it left.</summary>
 public sealed record RecordedChange
 {
-    /// <summary>The size above which the history does not keep a value.</summary>
+    /// <summary>A change holds a value up to this size. A larger one is stored apart, and is read only on demand.</summary>
     internal const int MaxValueBytes = 256 << 10;
 
     private const byte FoundFlag = 1;
@@ -49,7 +49,7 @@ public sealed record RecordedChange
     /// <summary>Whether the key had a record afterwards.</summary>
     public bool Found { get; init; }
 
-    /// <summary>The value of that record. Null if there was no record, or its value was too large to keep, or has expired.</summary>
+    /// <summary>The value of that record. Null if there was none, or it is above 256 KiB, or has expired.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
     /// <summary>The value as text. Null as for <see cref="Value"/>.</summary>
@@ -80,6 +80,9 @@ public sealed record RecordedChange
 
     /// <summary>The time by which the change was in the log.</summary>
     internal long LoggedByMs => Math.Max(LatestMs, MergedMs);
+
+    /// <summary>Whether its value is too large for a list of changes, and has not been read.</summary>
+    internal bool LacksLargeValue => Value is null && ValueBytes > MaxValueBytes;
 
     internal bool IsLiveAt(long timeMs) => Found && !(ExpiresAtMs <= (ulong)timeMs);
 

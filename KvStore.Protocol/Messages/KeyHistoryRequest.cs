@@ -17,11 +17,14 @@ internal enum HistoryScope : byte
 
     /// <summary>No keys, only the policies.</summary>
     Policies = 3,
+
+    /// <summary>One change of the key, with its large value. None if the history has not kept that.</summary>
+    LargeValue = 4,
 }
 
 /// <summary>
 /// Asks the primary of a partition for a page of key histories.
-/// <code>u16 partition, u8 scope, u8 flags, u64 since, bytes16 key or prefix, bytes16 cursor</code>
+/// <code>u16 partition, u8 scope, u8 flags, u64 since, bytes16 key or prefix, bytes16 cursor, [u64 index]</code>
 /// </summary>
 internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte> Prefix)
 {
@@ -45,6 +48,9 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
     /// <summary>Empty, or <see cref="KeyHistoryReply.Next"/> of the page before.</summary>
     public ReadOnlyMemory<byte> Cursor { get; init; }
 
+    /// <summary>With <see cref="HistoryScope.LargeValue"/>: the index in the revision of the wanted change.</summary>
+    public ulong Index { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -55,6 +61,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         writer.UInt64((ulong)SinceMs);
         writer.Bytes16(Prefix.Span);
         writer.Bytes16(Cursor.Span);
+        if (Scope == HistoryScope.LargeValue) writer.UInt64(Index);
         writer.Complete();
     }
 
@@ -68,8 +75,9 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
         var sinceMs = (long)reader.ReadUInt64();
         var prefix = reader.ReadBytes16().ToArray();
         var cursor = reader.ReadBytes16().ToArray();
+        var index = scope == HistoryScope.LargeValue ? reader.ReadUInt64() : 0;
         reader.End();
-        if (scope > HistoryScope.Policies || Math.Max(prefix.Length, cursor.Length) > Limits.KeyBytes)
+        if (scope > HistoryScope.LargeValue || Math.Max(prefix.Length, cursor.Length) > Limits.KeyBytes)
             throw new WireException(WireError.Malformed, "the scope is unknown, or the key or the cursor is too long");
         return new KeyHistoryRequest(scope, prefix)
         {
@@ -79,6 +87,7 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
             IncludesInherited = (flags & InheritedFlag) != 0,
             SinceMs = sinceMs,
             Cursor = cursor,
+            Index = index,
         };
     }
 }
@@ -90,7 +99,7 @@ internal readonly record struct HistoryRoom(long Bytes, long ReturningBytes);
 
 /// <summary>
 /// A page of key histories.
-/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock, u64 and u64 room</code>
+/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock, u64 and u64 room, u64 others, u64 large</code>
 /// </summary>
 /// <param name="Policies">Those of the partition that apply to the key or the prefix.</param>
 /// <param name="Bytes">The size of all key histories in the partition. 0 unless the prefix is empty.</param>
@@ -103,10 +112,22 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
     public long ClockMs { get; init; }
 
     /// <summary>
-    /// How much the histories can still grow. With <see cref="HistoryScope.Policies"/>, it is the limit of the whole
-    /// node. Release 0.3 sends none.
+    /// How much the histories can still grow. With <see cref="HistoryScope.Policies"/>, it is how much the
+    /// policy of the prefix may keep on the whole node. Release 0.3 sends none.
     /// </summary>
     public HistoryRoom Room { get; init; }
+
+    /// <summary>With <see cref="HistoryScope.Policies"/>: the part of that room which other partitions hold.</summary>
+    public long OthersBytes { get; init; }
+
+    /// <summary>
+    /// With <see cref="HistoryScope.Policies"/>: how many bytes of large values the node keeps of one command. 0 below
+    /// feature level 8.
+    /// </summary>
+    public long LargeBytes { get; init; }
+
+    /// <summary>The size up to which the history keeps a value that is replaced now.</summary>
+    public int LargestValue => (int)Math.Clamp(LargeBytes, RecordedChange.MaxValueBytes, Limits.ValueBytes);
 
     public void Encode(IBufferWriter<byte> output)
     {
@@ -118,6 +139,8 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
         writer.UInt64((ulong)ClockMs);
         writer.UInt64((ulong)Room.Bytes);
         writer.UInt64((ulong)Room.ReturningBytes);
+        writer.UInt64((ulong)OthersBytes);
+        writer.UInt64((ulong)LargeBytes);
         writer.Complete();
     }
 
@@ -131,6 +154,8 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
         {
             ClockMs = (long)reader.ReadUInt64(),
             Room = new HistoryRoom((long)reader.ReadUInt64(), (long)reader.ReadUInt64()),
+            OthersBytes = (long)reader.ReadUInt64(),
+            LargeBytes = (long)reader.ReadUInt64(),
         };
     }
 }

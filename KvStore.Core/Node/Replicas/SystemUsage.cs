@@ -12,12 +12,21 @@ internal sealed class SystemUsage
     /// <summary>The limit of the history, if a lack of disk space shortens the history. Otherwise 0.</summary>
     public long ReducedHistoryBytes { get; set; }
 
+    /// <summary>The size of the key histories without their large values.</summary>
     public long KeyHistoryBytes { get; set; }
+
+    public long LargeValueBytes { get; set; }
 
     /// <summary>The bytes of the key histories that belong to the manual policy.</summary>
     public long ManualHistoryBytes { get; set; }
 
     public long OrdinaryHistoryBytes => KeyHistoryBytes - ManualHistoryBytes;
+
+    /// <summary>When each large value of the key histories was replaced, and its size.</summary>
+    public (long ReplacedMs, int Bytes)[] LargeValues { get; set; } = [];
+
+    /// <summary>The large values that were replaced by this time must go. Any partition of the node may set it.</summary>
+    public long LargeCutoffMs { get; set; }
 
     /// <summary>The last limit for the key histories of all partitions that this node leads.</summary>
     public long KeyHistoryLimit { get; set; } = long.MaxValue;

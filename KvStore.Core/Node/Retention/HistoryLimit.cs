@@ -13,12 +13,6 @@ namespace KvStore.Core.Node.Retention;
 /// </remarks>
 internal sealed class HistoryLimit(NodeContext context, Heartbeats heartbeats, LocalReplica led)
 {
-    /// <summary>Watches that are up to date, and the undo of the last changes, must survive on a full disk, too.</summary>
-    public const long MinBytes = 4 << 20;
-
-    /// <summary>A history takes at most this fraction of the spare space. Compaction needs several times as much.</summary>
-    private const int SpaceDivisor = 8;
-
     /// <summary>With its garbage in the tables, a trim frees up to so many times a history's size.</summary>
     private const int FreedFactor = 4;
 
@@ -60,7 +54,7 @@ internal sealed class HistoryLimit(NodeContext context, Heartbeats heartbeats, L
         static long SpareOf(StatusReply report) => (long)report.FreeBytes - (long)report.ReserveBytes;
 
         long Of(long spare) => spare < -FreedFactor * (bytes + others.Sum()) ? Unlimited
-            : Math.Max(MinBytes, ShareOf([bytes, .. others], spare / SpaceDivisor));
+            : Math.Max(HistorySpace.MinBytes, ShareOf([bytes, .. others], spare / HistorySpace.Divisor));
     }
 
     /// <summary>Returns the size to which the largest parts must shrink, so that all fit into a limit together.</summary>

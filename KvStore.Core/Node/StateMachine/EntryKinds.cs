@@ -16,6 +16,7 @@ public enum EntryKind : byte
     HistoryTrim = 6,
     HistoryPolicy = 7,
     KeyHistoryTrim = 8,
+    LargeValueTrim = 9,
 }
 
 /// <summary>The table of entry kinds. A new kind needs a number above, a row here, and an <see cref="EntryHandler"/>.</summary>
@@ -34,7 +35,8 @@ internal static class EntryKinds
         (EntryKind.Hash, new HashEntry()),
         (EntryKind.HistoryTrim, new EtcdHistoryTrimEntry()),
         (EntryKind.HistoryPolicy, new KeyHistoryPolicyEntry()),
-        (EntryKind.KeyHistoryTrim, new KeyHistoryTrimEntry()));
+        (EntryKind.KeyHistoryTrim, new KeyHistoryTrimEntry()),
+        (EntryKind.LargeValueTrim, new KeyHistoryTrimEntry()));
 
     /// <summary>Returns the handler of an entry, or null if this release does not know its kind.</summary>
     public static EntryHandler? Find(ReadOnlySpan<byte> payload) => s_handlers[payload[0]];

@@ -75,6 +75,13 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         return Find(view, key, maxValueBytes, out last);
     }
 
+    /// <summary>Returns a stored value that is too large to copy on the event loop. Null if that is the thread.</summary>
+    public byte[]? FindLarge(byte[] key)
+    {
+        NeedsDisk |= !mayWait;
+        return NeedsDisk ? null : FindStored(key, int.MaxValue)?.Value;
+    }
+
     /// <summary>Returns a system record as it was before the entry, or null.</summary>
     public PlannedRecord? FindSystem(byte[] key)
     {

@@ -15,6 +15,7 @@ internal static class HistoryRoutes
     /// <summary>About the size of a line without its key and value.</summary>
     private const int LineBytes = 450;
     private const int PageBytes = 512 << 10;
+    private const string LargestHeader = "Kvd-Largest-Value";
 
     private static readonly Parameter s_cursor = new("cursor", "Kvd-Cursor of the page before");
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
@@ -28,7 +29,14 @@ internal static class HistoryRoutes
     public static Route Get { get; } = new("GET", "/v1/history/{key}", "getHistory", "Lists the changes of a key, newest first.", GetAsync)
     {
         Parameters = [Since, s_keysOnly, Parameters.Key, Parameters.Timeout],
-        Successes = [new(200, "a line for each change; 404 if no history is kept for the key", (Success.JsonLines, [KeyChangeDocument.Schema]))],
+        Successes =
+        [
+            new(200, "a line for each change; 404 if no history is kept for the key",
+                (Success.JsonLines, [KeyChangeDocument.Schema]))
+            {
+                Headers = [(LargestHeader, "the size up to which the history keeps a value that is replaced now")],
+            },
+        ],
     };
 
     public static Route List { get; } = new("GET", "/v1/history", "listHistory", "Lists one page of the changes under a prefix, key by key.", ListAsync)
@@ -58,7 +66,8 @@ internal static class HistoryRoutes
     {
         var sinceMs = await SinceOfAsync(request, request.Key);
         var history = await request.Calls.Histories.ReadAsync(request.Key, sinceMs, request.Get(s_keysOnly) ?? false);
-        return await RenderAsync(request, [history], sinceMs);
+        var largest = (await request.Calls.Histories.PoliciesAsync(request.Key)).LargestValue;
+        return await RenderAsync(request, [history], sinceMs) with { Headers = [(LargestHeader, $"{largest}")] };
     }
 
     private static async ValueTask<HttpResponse> ListAsync(ApiRequest request)

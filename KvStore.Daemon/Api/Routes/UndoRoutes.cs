@@ -56,9 +56,15 @@ internal static class UndoRoutes
         {
             var plan = await PlanOfAsync(request);
             var fields = plan.Steps.SelectMany(step => new[] { step.Key, step.Write?.Value ?? default, step.CurrentValue });
-            await request.Calls.ReserveJsonAsync(fields, (long)ItemBytes * plan.Steps.Count, copies: 2);
-            var token = request.Principal.Token?.Name ?? "";
-            using var document = new UndoPlanDocument(plan, request.Calls.Topology.PartitionCount) { Token = token }.Json();
+            var large = plan.Written.FirstOrDefault(step => step.CurrentBytes > RecordedChange.MaxValueBytes);
+            var written = new UndoPlanDocument(plan, request.Calls.Topology.PartitionCount)
+            {
+                Token = request.Principal.Token?.Name ?? "",
+                LargestValue = large is null ? RecordedChange.MaxValueBytes
+                    : (await HistoriesOf(request).PoliciesAsync(large.Key)).LargestValue,
+            };
+            using var document = written.Json(await request.Calls.ReserveJsonAsync(
+                fields, (long)ItemBytes * plan.Steps.Count, copies: 2, mayBeCompact: true));
             return HttpResponse.Json(document.Finish());
         }
         catch (KvException failure) when (failure.Code is KvError.TooLarge or KvError.Overloaded)
@@ -104,6 +110,7 @@ internal static class UndoRoutes
         (long)request.Node.Host.TimeMs)
     {
         SkipsIncomplete = request.Get(s_skip) ?? false,
+        Unrecorded = new(scan => OnWorkerAsync(request, request.Calls.ScanAsync(scan, isKept: false))),
         Reserve = bytes =>
         {
             if (!request.Connection.Reservation.TryAdd(bytes)) throw ApiErrors.NoMemory();

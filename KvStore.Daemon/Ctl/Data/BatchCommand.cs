@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -69,10 +68,8 @@ internal sealed class BatchCommand : CtlCommand
     {
         try
         {
-            var keys = ChangeStamp.KeysOf(operations);
-            context = context.Stamped(keys.Length);
+            context = context.Stamped(ChangeStamp.KeysOf(operations).Length);
             await using var client = await context.ConnectAsync(options.RequestId);
-            await OverwriteWarning.SayAsync(client, keys, options.Mode, context);
             using var names = new NamesRequest(client);
             var start = Stopwatch.GetTimestamp();
             try

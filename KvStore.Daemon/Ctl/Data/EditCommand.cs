@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Runtime.InteropServices;
-using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -46,7 +45,6 @@ internal sealed class EditCommand : CtlCommand
         var stored = await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, context.Interrupted);
         if (stored.Lease != 0) throw new UsageException("the record has a lease, so it belongs to a running program. 'kvctl put' would replace it");
         if (stored.Value.Span.Contains((byte)0)) throw new UsageException("the value is binary: change it with 'kvctl put KEY @FILE'");
-        if (stored.Found) await OverwriteWarning.SayAsync(client, [key], WriteMode.Strong, context);
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         plan.Add(key, stored);
 

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
-using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -10,7 +9,6 @@ using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
-using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -86,14 +84,11 @@ internal sealed class ImportCommand : CtlCommand
         try
         {
             await using var client = await context.ConnectToAllAsync();
-            var input = context.Settings.WriteOrigin.IsManual ? await BufferAsync(source, parse, context) : new(source, null);
-            var startMs = BulkWriter.NowMs(client);
-            var keys = await input.KeysAsync(format, prefix, parse.GetValue(_offset) ?? 0, startMs, context.Interrupted);
-            var scope = keys is { Count: > 0 and <= ChangeStamp.MaxKeys } ? keys.Aggregate(RecordedCommand.CommonPrefix).ToArray() : prefix;
-            var history = await HistoryCost.AskAsync(client, scope, context);
-            var existing = ifAbsent ? await ExistingKeys.TakeFromAsync(keys, scope, client, context) : null;
-            var undo = new UndoOffer(context, client.KnownTopology!, scope, history.Reply, keys);
-            if (!ifAbsent && keys is not { Count: 0 }) await WarnAsync(client, undo, scope, keys, mode);
+            var input = context.Settings.WriteOrigin.IsManual ? await BufferAsync(source, parse, context) : source;
+            var (startMs, start) = (BulkWriter.NowMs(client), input.CanSeek ? input.Position : 0);
+            var check = new ImportUndo(client, prefix, mode, ifAbsent, context);
+            var undo = await check.PrepareAsync(input.CanSeek ? ReadFromStart : null);
+            if (input.CanSeek) input.Position = start;
 
             await using var stamped = await undo.Context.ReconnectAsync(client);
             var records = new ImportRecords(format, prefix, () => Math.Max(startMs, BulkWriter.NowMs(stamped)));
@@ -102,15 +97,21 @@ internal sealed class ImportCommand : CtlCommand
                 : null;
             writer = new BulkWriter(stamped, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted)
             {
-                History = history.For(undo),
+                History = undo.Cost,
                 BeforeBatch = move is null ? null : move.RaiseAsync,
-                Existing = existing,
+                Existing = check.Existing,
             };
             await using (writer)
             {
                 return format is ImportFormat.Env or ImportFormat.Dotenv
-                    ? await ImportVariablesAsync(input.Stream, prefix, format == ImportFormat.Dotenv, writer, undo)
-                    : await ImportAsync(input.Stream, records, move, parse, writer, undo);
+                    ? await ImportVariablesAsync(input, prefix, format == ImportFormat.Dotenv, writer, undo)
+                    : await ImportAsync(input, records, move, parse, writer, undo);
+            }
+
+            IAsyncEnumerable<WriteOperation> ReadFromStart()
+            {
+                input.Position = start;
+                return PutsAsync(input, prefix, startMs, parse, context);
             }
         }
         catch (KvException e)
@@ -119,12 +120,12 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
-    private async Task<ImportInput> BufferAsync(Stream source, ParseResult parse, CtlContext context)
+    private async Task<Stream> BufferAsync(Stream source, ParseResult parse, CtlContext context)
     {
         try
         {
             using var progress = new ProgressBar(context, "importing", () => (0, null));
-            return await ImportInput.OfAsync(source, context.Interrupted);
+            return await ImportInput.BufferAsync(source, context.Interrupted);
         }
         catch (OperationCanceledException) when (parse.GetValue(_format) is not (ImportFormat.Env or ImportFormat.Dotenv))
         {
@@ -133,13 +134,44 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
-    /// <summary>Says if the import may replace values for good.</summary>
-    private static async Task WarnAsync(
-        KvClient client, UndoOffer undo, byte[] prefix, IEnumerable<ReadOnlyMemory<byte>>? keys, WriteMode mode)
+    /// <summary>Reads the records that the import will write. It ends silently where the import reports an error.</summary>
+    /// <param name="nowMs">The time by which records have expired. The import must not use an earlier one.</param>
+    private async IAsyncEnumerable<WriteOperation> PutsAsync(
+        Stream input, byte[] prefix, ulong nowMs, ParseResult parse, CtlContext context)
     {
-        var context = undo.Context;
-        if (undo.Warning is null) await OverwriteWarning.SayAsync(client, keys ?? [], mode, context);
-        else if (await OverwriteWarning.MayHaveKeysAsync(client, prefix, mode, context)) context.Warn(undo.Warning);
+        await using var puts = ReadAsync().GetAsyncEnumerator();
+        while (await HasNextAsync()) yield return puts.Current;
+
+        async ValueTask<bool> HasNextAsync()
+        {
+            try
+            {
+                return await puts.MoveNextAsync();
+            }
+            catch (FormatException)
+            {
+                return false;
+            }
+        }
+
+        async IAsyncEnumerable<WriteOperation> ReadAsync()
+        {
+            var format = parse.GetValue(_format);
+            if (format is ImportFormat.Env or ImportFormat.Dotenv)
+            {
+                var dialect = format == ImportFormat.Dotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
+                var all = await EnvironmentRecords.LoadAsync(
+                    input, prefix, dialect, _ => { }, findsSecrets: false, context.Interrupted);
+                foreach (var put in all.Values) yield return put;
+                yield break;
+            }
+
+            var records = new ImportRecords(format, prefix, () => nowMs);
+            var reader = records.ReaderOf(input);
+            var next = await reader.FirstAsync(parse.GetValue(_offset) ?? 0, context.Interrupted);
+            for (; next is { } record; next = await reader.NextAsync(context.Interrupted))
+                if (records.PutOf(record) is { } put) yield return put;
+        }
     }
 
     private static async Task ConfirmAsync(byte[]? prefix, bool asks, CtlContext context)

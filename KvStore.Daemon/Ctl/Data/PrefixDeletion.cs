@@ -1,7 +1,6 @@
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
-using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -44,8 +43,7 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
 
     private async Task<UndoOffer> DeleteAllAsync(KvClient client)
     {
-        var history = await HistoryCost.AskAsync(client, prefix, context);
-        var consistency = mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local;
+        var consistency = KeyWrite.ConsistencyOf(mode);
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, KeysOnly = true, LimitRecords = Limits.ScanRecords };
         await using var records = context.ScanAsync(client, request).SelectMany(page => page.Records).GetAsyncEnumerator();
 
@@ -60,15 +58,18 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
             else leased.Add(DeletionOf(record.Key) with { Condition = WriteCondition.IfRevision(record.Revision) });
         }
 
-        _undo = new UndoOffer(context, client.KnownTopology!, prefix, history.Reply, keys);
-        var isRecorded = history.Reply is { ClockMs: > 0, Policies.IsEmpty: false };
-        if (keys.Count > 0) context.Warn(_undo.Warning ?? (isRecorded ? await RiskOfAsync(client, _undo) : null));
+        var writes = keys.ConvertAll(key => new KeyWrite(key, NewBytes: 0, OldBytes: 0));
+        if (context.Settings.WriteOrigin.IsManual && keys.Count <= ChangeStamp.MaxKeys)
+            writes = await KeyWrite.MeasureAsync(writes, mode, client, context);
+        var history = await HistoryCost.AskAsync(client, prefix, context);
+        _undo = new UndoOffer(context, client.KnownTopology!, prefix, history, writes);
+        Doubt.Refuse(_undo.Loss, context);
 
         await using var stamped = await _undo.Context.ReconnectAsync(client);
         await using var writer = new BulkWriter(
             stamped, client.KnownTopology!.PartitionCount, mode, keepsExisting: false, context.Retry, context.Interrupted)
         {
-            History = history,
+            History = _undo.Cost,
         };
         _writer = writer;
         foreach (var deletion in keys.Select(DeletionOf).Concat(leased)) await writer.AddAsync(deletion, position: 0);
@@ -79,18 +80,4 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
     }
 
     private static WriteOperation DeletionOf(ReadOnlyMemory<byte> key) => new(WriteKind.Delete, key);
-
-    private async Task<string?> RiskOfAsync(KvClient client, UndoOffer undo)
-    {
-        try
-        {
-            var sizes = await SizeSurvey.RunAsync(client, prefix, limit: 1, separator: null, context.Interrupted);
-            var largest = sizes.LargestKeys.Select(key => key.ValueBytes).DefaultIfEmpty().Max();
-            return undo.WarningFor(sizes.Total.Keys, sizes.Total.Bytes, largest);
-        }
-        catch (KvException failure) when (failure.Code != KvError.Cancelled)
-        {
-            return $"it is unknown whether the history can keep these keys: {failure.Message}";
-        }
-    }
 }

@@ -97,6 +97,7 @@ internal sealed class SyncCommand : CtlCommand
         {
             IsPlan = isPlan,
             Asks = asks,
+            NeedsNoUndo = parse.GetValue(_check),
             Sequel = deploy is null ? null : deploy.FinishAsync,
         };
         var code = await run.RunAsync(writes);

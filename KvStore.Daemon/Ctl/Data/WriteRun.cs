@@ -33,8 +33,6 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
 
         await using (client)
         {
-            if (kind != WriteKind.Add && options.Condition != WriteCondition.IfAbsent)
-                await OverwriteWarning.SayAsync(client, Distinct(keys), options.Mode, context);
             using var names = new NamesRequest(client);
             var early = await DeleteMissingAsync(client, keys);
             var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;

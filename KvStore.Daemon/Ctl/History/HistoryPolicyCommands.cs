@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -21,8 +22,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
 
     private readonly Option<TimeSpan?> _for = Symbols.Duration("--for", "how long a replaced or deleted value is kept (default 30d; with --manual 7d)");
 
-    private readonly Option<bool> _yes = Symbols.Flag("--yes",
-        "do not ask for confirmation before past values are deleted");
+    private readonly Option<bool> _yes = Doubt.Option();
 
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
@@ -44,13 +44,8 @@ internal sealed class HistoryEnableCommand : AdminCommand
         await using var client = await context.ConnectAsync();
         var present = new HistoryPolicies([.. (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies]).Find(prefix);
         var before = present?.HasPrefix(prefix) == true ? present : null;
-        if (present is not null)
-        {
-            // A cluster of release 0.3 had no manual policy, so the first policy of a prefix never asked.
-            var asks = !parse.GetValue(_yes) && (isManual || !present.IsManual);
-            var loss = await LossOfAsync(client, present, change.ResultAfter(before), context);
-            await Confirmation.WarnAsync(context, loss, asks);
-        }
+        if (present is not null && !context.Settings.Insists)
+            await ConfirmAsync(client, present, change.ResultAfter(before), context);
 
         await PolicySurvey.ChangeAsync(client, change, prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
@@ -66,32 +61,33 @@ internal sealed class HistoryEnableCommand : AdminCommand
         return ExitCode.Done;
     }
 
-    /// <summary>Says which past values or rollbacks the new policy costs, or returns null.</summary>
-    private static async Task<string?> LossOfAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
+    /// <summary>Refuses a new policy that deletes past values as a side effect. A lower limit says that it does.</summary>
+    private static async Task ConfirmAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
     {
-        var lowered = next.Keep >= present.Keep && next.ForMs >= present.ForMs ? null
-            : $"these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
-            + "The lower limit deletes past values for good";
-        if (present.IsManual == next.IsManual) return lowered;
-        var level = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Level;
-        var inherits = present.IsManual && level.Number >= FeatureLevel.HistoryLineage;
+        if (present.IsManual != next.IsManual) Doubt.Refuse(await LossOfAsync(client, present, next, context), context);
+        else if (next.Keep < present.Keep || next.ForMs < present.ForMs)
+        {
+            await Confirmation.AskAsync(context, $"These keys have kept {present.Keep} changes for "
+                + $"{DurationText.Format((long)present.ForMs)}. The lower limit deletes past values for good. Continue?");
+        }
+    }
 
+    /// <summary>Returns null if a policy of the other kind inherits all past values.</summary>
+    private static async Task<Doubt?> LossOfAsync(
+        KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
+    {
+        var level = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Level;
+        if (present.IsManual && level.Number >= FeatureLevel.HistoryLineage) return null;
         var reader = await client.HistoryReaderAsync(context.Interrupted, includesManual: present.IsManual);
         var pages = reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, next.Prefix) { OmitsValues = true });
         var lost = await pages.SelectMany(step => step.Page.Keys.Where(
             history => history.Changes.Count > 1 && step.Page.Policies.Find(history.Key.Span)!.HasPrefix(present.Prefix.Span)))
             .FirstOrDefaultAsync(context.Interrupted);
         if (lost is null) return null;
-        var example = $"such as those of '{KeyText.Display(lost.Key.Span)}'";
-        if (!present.IsManual) return $"this deletes the changes that --all has recorded, {example}. No undo can bring them back";
-        if (!inherits)
-        {
-            return $"the new history begins empty, which deletes past values {example}. "
-                + "After 'sudo kvctl cluster finalize-upgrade', a new history keeps them";
-        }
-
-        return lowered ?? $"earlier manual changes, {example}, stay for 'kvctl undo'. "
-            + "But 'rollback --to' will refuse earlier times here";
+        return new Doubt(
+            $"the new history begins empty, which deletes past values, such as those of {Obstacle.Quoted(lost.Key)}",
+            present.IsManual ? "Run 'sudo kvctl cluster finalize-upgrade' first" : "Keep --all, which has manual changes, too",
+            "delete them");
     }
 }
 
@@ -99,7 +95,7 @@ internal sealed class HistoryEnableCommand : AdminCommand
 internal sealed class HistoryDisableCommand : AdminCommand
 {
     private readonly PolicyScope _scope = new("prefix from 'kvctl history list'");
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not ask for confirmation");
+    private readonly Option<bool> _yes = Doubt.Option();
 
     public HistoryDisableCommand() : base("disable", "end and delete the history of a prefix", "kvctl history disable '{shop}/'")
     {

@@ -15,7 +15,7 @@ internal sealed class HistoryPurgeCommand : AdminCommand
 
     private readonly Argument<string?> _key = Symbols.OptionalOperand("KEY", "key whose past values must go");
     private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "purge all keys with this prefix");
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "with --prefix: do not ask for confirmation");
+    private readonly Option<bool> _yes = Doubt.Option();
     private readonly KeyEncoding _keyBase64 = new("KEY or PREFIX is");
 
     public HistoryPurgeCommand() : base("purge", "delete the past values of keys", "kvctl history purge '{shop}/env/PASSWORD'")
@@ -51,6 +51,8 @@ internal sealed class HistoryPurgeCommand : AdminCommand
             };
         }
 
+        var keys = purged.Select(history => history.Key.ToArray());
+        if (!isKey) Doubt.Refuse(KeyPrefix.NeighbourOf(name, keys, "purge that key, too"), context);
         var past = purged.Sum(history => PastValuesOf(history, nowMs));
         if (!isKey && !parse.GetValue(_yes))
             await Confirmation.AskAsync(context, $"Past values to delete: {past}, of {purged.Count} keys. "

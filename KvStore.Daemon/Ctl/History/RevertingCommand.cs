@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -17,10 +18,16 @@ internal abstract class RevertingCommand(string name, string description, string
         (long)client.ClusterTimeMs)
     {
         SkipsIncomplete = skipsIncomplete,
+        Unrecorded = new(
+            async scan => await client.ScanPageAsync(scan, cancellation: context.Interrupted),
+            async key => TurnRecord.Decode((await client.GetAsync(key, ReadOptions.Quorum, context.Interrupted)).Value)
+                is not null),
     };
 
     /// <param name="prefix">The start of all keys of the plan.</param>
-    protected Task<int> WriteAsync(KvClient client, UndoPlan undone, byte[] prefix, ParseResult parse, CtlContext context)
+    /// <param name="namesKey">Whether the command line names its only key.</param>
+    protected Task<int> WriteAsync(
+        KvClient client, UndoPlan undone, byte[] prefix, ParseResult parse, CtlContext context, bool namesKey = false)
     {
         var plan = new KeyPlan(Plan.DetailOf(parse, context));
         undone.Steps.ForEach(plan.Add);
@@ -29,6 +36,7 @@ internal abstract class RevertingCommand(string name, string description, string
             IsPlan = parse.GetValue(Plan.Plan),
             Asks = !parse.GetValue(Plan.Yes),
             Undone = undone,
+            NeedsNoUndo = namesKey,
         };
 
         // The deletions come last, so that an interruption leaves too many keys rather than too few.

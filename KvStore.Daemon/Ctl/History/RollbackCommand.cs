@@ -33,7 +33,8 @@ internal sealed class RollbackCommand : RevertingCommand
         "It reverts the recorded changes of all authors, and deletes the keys that were created since; 'undo' reverts "
         + "one command. By default, the history has only the changes made with kvctl or the key browser. "
         + "A rollback writes nothing unless the history has each changed key's value at that time. "
-        + "It skips a key that changes meanwhile, has a lease, or whose old record has expired, and then fails. "
+        + "It skips a key that a program has written unrecorded, that changes meanwhile, has a lease, or whose old "
+        + "record has expired, and then exits with 10. "
         + "A rollback is a change itself, so a second one without --to undoes the first.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
@@ -50,11 +51,11 @@ internal sealed class RollbackCommand : RevertingCommand
         var point = to is null ? null : await PointArgument.OfAsync(_to.Name, to, client, name, context);
         if (parse.GetValue(_recorded)) point = point!.AsRecorded();
         var plan = await PlanAsync(client, name, isKey, point, parse.GetValue(_skip), context);
-        if (!isKey && KeyPrefix.OpenEndOf(name, plan.Steps.Select(step => step.Key.ToArray())) is { } warning)
-            context.Say($"kvctl: {warning}");
+        var written = plan.Written.Select(step => step.Key.ToArray());
+        if (!isKey) Doubt.Refuse(KeyPrefix.NeighbourOf(name, written, "roll that key back, too"), context);
         if (to is null && plan.Steps is [var last] && SurpriseOf(last) is { } surprise)
             context.Say($"kvctl: {surprise}; --to goes further back, to a revision from 'kvctl history show'");
-        return await WriteAsync(client, plan, name, parse, context);
+        return await WriteAsync(client, plan, name, parse, context, namesKey: isKey);
     }
 
     private static string? SurpriseOf(UndoStep last) => last switch

@@ -31,13 +31,22 @@ internal sealed class ScriptedNode : IAsyncDisposable
     public int Connections => _stub.Connections;
 
     /// <summary>A node that is the whole cluster: a client that knows the topology finds every primary and replica there.</summary>
-    public static ScriptedNode Whole()
+    public static ScriptedNode Whole(FeatureLevel? level = null)
     {
         var node = new ScriptedNode();
         var sample = Samples.Topology();
+        sample = sample with { Level = level ?? sample.Level };
         var topology = sample with { Members = [.. sample.Members.Select(m => m with { Address = node.Address })] };
         node.On(FrameType.Cut, _ => ScriptedReply.Of(FrameType.CutReply, new CutReply(1, 1, false, 0).Encode));
         return node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
+    }
+
+    /// <summary>As <see cref="Whole"/>, with the manual policy of a new cluster.</summary>
+    public static ScriptedNode WithHistory()
+    {
+        var reply = new KeyHistoryReply(new([HistoryPolicy.Initial]), 0, default, []) { Room = new(1 << 28, 1 << 28) };
+        return Whole(FeatureLevel.Newest)
+            .On(FrameType.KeyHistory, _ => ScriptedReply.Of(FrameType.KeyHistoryReply, reply.Encode));
     }
 
     /// <summary>Answers requests of a type by the given function.</summary>
@@ -151,6 +160,7 @@ internal sealed class ScriptedNode : IAsyncDisposable
         {
             var after = Text(request.Cursor.Span);
             var matching = _records.Where(r => r.Key.StartsWith(Text(request.Prefix.Span), StringComparison.Ordinal)
+                && string.CompareOrdinal(r.Key, Text(request.Start.Span)) >= 0
                 && (after.Length == 0 || string.CompareOrdinal(r.Key, after) > 0)).ToArray();
             var page = matching.Take((int)request.LimitRecords).Select(r => new ScanRecord(
                 Bytes(r.Key), request.KeysOnly ? default(ReadOnlyMemory<byte>) : r.Value, Samples.Revision, null)).ToArray();

@@ -29,7 +29,11 @@ internal static class StoredHistories
         heads.SelectMany(head => head.Items, (head, item) => (Convert.ToHexString(head.KeyOf(item.Slot)), item.Bytes))
             .OrderBy(item => item.Item1, StringComparer.Ordinal).ShouldBe(stored);
         KeyHistoryState.SizeIn(system).Bytes.ShouldBe(heads.Sum(head => head.Bytes));
-        return KeyHistoryState.SizeIn(system).Bytes;
+
+        var large = heads.SelectMany(head => head.Items, (_, item) => item.Large).OfType<LargeValue>().ToList();
+        LargeValue.AllIn(system).ShouldBe(large, ignoreOrder: true);
+        KeyHistoryState.SizeIn(system).LargeBytes.ShouldBe(large.Sum(value => (long)value.Bytes));
+        return KeyHistoryState.SizeIn(system).Bytes + KeyHistoryState.SizeIn(system).LargeBytes;
     }
 
     public static UInt128 DigestOf(PartitionStore store)

@@ -247,7 +247,7 @@ internal sealed class HealthReporter(
             (ulong)led.Sum(held => held.Status.Usage.JournalBytes),
             (ulong)led.Sum(held => held.Status.Usage.IdBytes),
             [.. led.SelectMany(held => held.Status.Usage.Warnings(held.Id, context)).Take(UsageReport.MaxWarnings)],
-            (ulong)led.Sum(held => held.Status.Usage.KeyHistoryBytes));
+            (ulong)led.Sum(held => held.Status.Usage.KeyHistoryBytes + held.Status.Usage.LargeValueBytes));
     }
 
     private ulong DetachedOldestMs()

@@ -22,9 +22,9 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
 
     /// <summary>
     /// When disks are short of space, dropping one large revision could leave less than
-    /// <see cref="HistoryLimit.MinBytes"/>. The history keeps that revision, unless the history is larger than this.
+    /// <see cref="HistorySpace.MinBytes"/>. The history keeps that revision, unless the history is larger than this.
     /// </summary>
-    private const long MaxFloorBytes = 4 * HistoryLimit.MinBytes;
+    private const long MaxFloorBytes = 4 * HistorySpace.MinBytes;
 
     /// <summary>The rows from <see cref="_first"/> on, except the newest. So each row is measured only once.</summary>
     private readonly Queue<(int Bytes, long AtMs)> _rows = [];
@@ -83,7 +83,7 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
             var isCompacted = _first + count < compacted && row.AtMs < nowMs - CompactionDelayMs;
             var isDue = isCompacted || (isOverdue && row.AtMs < nowMs - keptMs);
             var holdsFloor = limit < context.Options.HistoryBytes && left <= MaxFloorBytes
-                && left - row.Bytes < HistoryLimit.MinBytes;
+                && left - row.Bytes < HistorySpace.MinBytes;
             if (!isDue && (left <= limit || holdsFloor)) break;
             isEarly |= !isDue;
             left -= row.Bytes;

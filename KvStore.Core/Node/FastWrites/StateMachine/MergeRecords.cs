@@ -13,6 +13,7 @@ internal sealed class MergeRecords : EntryRecords
     private readonly MergeHead _write;
     private readonly ulong _entryTicks;
     private readonly bool _isManual;
+    private readonly KeyHistoryNote _note;
     private readonly List<byte[]> _keys = [];
     private readonly RecordInfo?[] _found;
     private readonly byte[]?[] _values;
@@ -24,6 +25,7 @@ internal sealed class MergeRecords : EntryRecords
         _entryTicks = EntryHeader.Read(payload).Ticks;
         foreach (var operation in EntryOperations.OfMerge(payload)) _keys.Add(operation.Key.ToArray());
         _isManual = KeyHistoryNote.IsManual(EntryOperations.OfMerge(payload));
+        _note = KeyHistoryNote.Of(EntryOperations.OfMerge(payload));
         _found = new RecordInfo?[_keys.Count];
         _values = new byte[]?[_keys.Count];
     }
@@ -76,6 +78,7 @@ internal sealed class MergeRecords : EntryRecords
         }
 
         Planned = new PlannedRecords(store, policies.For(_isManual), nowMs, mayWait);
+        Planned.KeyHistory?.KeepLargeValues(_note);
         _keys.ForEach(Planned.Prepare);
         return !Planned.NeedsDisk;
     }

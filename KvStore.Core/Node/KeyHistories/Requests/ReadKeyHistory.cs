@@ -1,9 +1,11 @@
+using KvStore.Core.Node.KeyHistories.Retention;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -42,13 +44,26 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
             var page = new KeyHistoryPage(view, request, jumps, node.Clock.WallMs, node.Topology.Histories).Read();
             if (request.Scope == HistoryScope.Prefix && Coordinator.Reads.Status(Partition)?.Usage is { } usage)
                 page = page with { Room = usage.KeyHistoryRoom };
-            if (request.Scope == HistoryScope.Policies)
-            {
-                var limit = Math.Min(node.Options.HistoryBytes, Coordinator.Reads.Status(Partition)?.Usage.KeyHistoryLimit ?? long.MaxValue);
-                page = page with { Room = new HistoryRoom(limit, limit) };
-            }
-
+            if (request.Scope == HistoryScope.Policies) page = WithRooms(page);
             Send(FrameType.KeyHistoryReply, page.Encode);
         });
+
+        /// <summary>Says how much the history keeps of a command, so that a client knows whether it has an undo.</summary>
+        private KeyHistoryReply WithRooms(KeyHistoryReply page)
+        {
+            var (node, own) = (Coordinator.ThisNode, Coordinator.Reads.Status(Partition)?.Usage);
+            var led = node.Topology.Partitions.Select(Coordinator.Reads.Status)
+                .Where(status => status?.Role == RaftRole.Leader).Select(status => status!.Usage);
+            var limit = Math.Min(HistorySpace.LimitOn(node), own?.KeyHistoryLimit ?? long.MaxValue);
+            var budget = new KeyHistoryBudget(limit, [.. led]);
+            var (room, ofPartition) = budget.RoomsOf(own, page.Policies.HasManual);
+            var keepsLarge = KeyHistoryNote.At(node, author: null).LargeMiB > 0;
+            return page with
+            {
+                Room = new HistoryRoom(room, room),
+                OthersBytes = room - ofPartition,
+                LargeBytes = keepsLarge ? budget.LargeRoom * 3 / 4 : 0,
+            };
+        }
     }
 }

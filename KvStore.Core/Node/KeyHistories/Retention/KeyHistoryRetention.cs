@@ -35,12 +35,13 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     /// <summary>The trims of the running pass by prefix, and its position. Null between passes.</summary>
     private Dictionary<ReadOnlyMemory<byte>, Trims>? _trims;
     private byte[] _cursor = [];
+    private long _largeCutoffMs;
 
     /// <summary>The last proposed entry. The shard sets it.</summary>
     private ulong Proposed { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public bool IsDue => led.Store.Applied.Index.Value >= Proposed
-        && (_version != context.Topology.Version || _trims is not null
+        && (_version != context.Topology.Version || _trims is not null || led.Status.Usage.LargeCutoffMs > 0
             || led.Store.KeyHistoryIndex != _seen || context.NowNs >= _checkNs);
 
     public void Run()
@@ -49,8 +50,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         _seen = led.Store.KeyHistoryIndex;
         using var system = led.Store.PinSystem();
         var policies = KeyHistoryState.PoliciesIn(system);
-        var (bytes, manualBytes) = KeyHistoryState.SizeIn(system);
-        (led.Status.Usage.KeyHistoryBytes, led.Status.Usage.ManualHistoryBytes) = (bytes, manualBytes);
+        var (bytes, manualBytes, _) = Measure(system);
         _checkNs = bytes > 0 ? context.NowNs + CheckIntervalNs : long.MaxValue;
         var wanted = KeyHistoryPolicyEntry.WantedBy(topology);
         if (wanted.Version > policies.Version && !policies.HasRulesOf(wanted))
@@ -63,12 +63,26 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         if (_trims is null && bytes > 0)
         {
             var excess = share.ExcessIn(system);
-            if (excess != default || context.NowNs >= _passNs || policies.Version != _passed) BeginPass(system, policies);
+            (_largeCutoffMs, led.Status.Usage.LargeCutoffMs) = (led.Status.Usage.LargeCutoffMs, 0);
+            if (excess != default || _largeCutoffMs > 0 || context.NowNs >= _passNs || policies.Version != _passed)
+                BeginPass(system, policies);
             if (excess.Ordinary > 0) Shrink(system, policies, isManual: false, bytes - manualBytes - excess.Ordinary);
             if (excess.Manual > 0) Shrink(system, policies, isManual: true, manualBytes - excess.Manual);
         }
 
         if (_trims is not null) ContinuePass(system, policies);
+    }
+
+    private KeyHistorySize Measure(in ReadView system)
+    {
+        var (usage, size) = (led.Status.Usage, KeyHistoryState.SizeIn(system));
+        (usage.KeyHistoryBytes, usage.ManualHistoryBytes, usage.LargeValueBytes) = size;
+        usage.LargeValues = size.LargeBytes == 0 ? []
+            : Array.ConvertAll(LargeValue.AllIn(system), value => (value.ReplacedMs, value.Bytes));
+
+        // Without a history, no run would renew the limit, or act on the cutoff.
+        if (size.Bytes == 0) (usage.KeyHistoryLimit, usage.LargeCutoffMs) = (long.MaxValue, 0);
+        return size;
     }
 
     private void BeginPass(in ReadView system, HistoryPolicies policies)
@@ -87,13 +101,13 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         var freed = policies.All.Where(policy => isManual || !policy.IsManual)
             .ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
         byte[] cursor = [];
-        do cursor = HeadScan.Step(system, [], cursor, Measure);
+        do cursor = HeadScan.Step(system, [], cursor, AddParts);
         while (cursor.Length > 0);
 
         var bytes = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
         foreach (var (policy, parts) in freed) _trims![policy.Prefix].Of(isManual).ShrinkTo(bytes, parts);
 
-        bool Measure(KeyHistoryHead head)
+        bool AddParts(KeyHistoryHead head)
         {
             if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy) && head.IsManual == isManual)
                 freed[policy].AddRange(head.Parts());
@@ -109,8 +123,9 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         {
             var policy = policies.Find(head.Key);
             var trims = policy is null ? null : _trims!.GetValueOrDefault(policy.Prefix);
-            var cutoff = trims?.Of(head.IsManual).CutoffOf(head) ?? default;
-            if (head.ExcessAt(policy, cutoff) is not (> 0 and var excess)) return true;
+            var cutoff = (trims?.Of(head.IsManual).CutoffOf(head) ?? default) with { LargeMs = _largeCutoffMs };
+            var excess = head.ExcessAt(policy, cutoff) + head.Items.Count(cutoff.DropsValueOf);
+            if (excess == 0) return true;
             if (room <= 0)
             {
                 entries.Add([]);

@@ -12,7 +12,6 @@ namespace KvStore.Core.Node.KeyHistories.Retention;
 /// <remarks>
 /// The partitions that a node leads share its limit. <see cref="ReturnedChanges"/> do not count, up to half of a
 /// partition's size. Otherwise a rollback would evict the values that it still needs, or needs for a repeat.
-/// Manual histories get only what the others leave of the limit.
 /// </remarks>
 internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, ReplicaMap replicaMap, LocalReplica led)
 {
@@ -29,27 +28,41 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
     {
         var others = replicaMap.All.Where(held => held.Id != led.Id && held.Status.Role == RaftRole.Leader)
             .Select(held => held.Status.Usage).ToList();
-        var total = _usage.KeyHistoryBytes + others.Sum(other => other.KeyHistoryBytes);
+        List<SystemUsage> all = [_usage, .. others];
+        var total = all.Sum(usage => usage.KeyHistoryBytes + usage.LargeValueBytes);
         var ofDisks = limits.OfDisks(total, [.. limits.Reports.Select(report => (long)report.Usage.KeyHistoryBytes)]);
         var limit = _usage.KeyHistoryLimit = Math.Min(context.Options.HistoryBytes, ofDisks);
-        var excess = (Ordinary: OrdinaryExcess(system, others, ofDisks), Manual: ManualExcess(others));
+        var budget = new KeyHistoryBudget(limit, all);
+        ShedLargeValues(budget, all);
+        var excess = (
+            Ordinary: OrdinaryExcess(system, others, budget.OrdinaryRoom, ofDisks),
+            Manual: ManualExcess(all, budget.ManualRoom));
         if (excess == default) return excess;
         var which = excess.Ordinary > 0 ? "key histories" : "histories of manual changes";
         context.Log.Warn($"partition {led.Id.Value}: the {which} lose their oldest changes, because {limits.ReasonFor(limit)}");
         return excess;
     }
 
-    private long ManualExcess(List<SystemUsage> others)
+    /// <summary>Tells each partition with the oldest large values to drop them.</summary>
+    private void ShedLargeValues(KeyHistoryBudget budget, List<SystemUsage> all)
     {
-        List<SystemUsage> all = [_usage, .. others];
-        var left = Math.Max(0, _usage.KeyHistoryLimit - all.Sum(usage => usage.OrdinaryHistoryBytes));
-        var share = HistoryLimit.ShareOf(all.Select(usage => usage.ManualHistoryBytes), left);
-        return _usage.ManualHistoryBytes <= share ? 0 : _usage.ManualHistoryBytes - (share - (share / 8));
+        var cutoffMs = budget.LargeCutoffMs();
+        foreach (var usage in all)
+            if (Array.Exists(usage.LargeValues, value => value.ReplacedMs <= cutoffMs)) usage.LargeCutoffMs = cutoffMs;
+        if (_usage.LargeCutoffMs == 0) return;
+        context.Log.Warn($"partition {led.Id.Value}: the key histories lose their oldest large values, because "
+            + limits.ReasonFor(_usage.KeyHistoryLimit));
     }
 
-    private long OrdinaryExcess(in ReadView system, List<SystemUsage> others, long ofDisks)
+    private long ManualExcess(List<SystemUsage> all, long room)
     {
-        var (bytes, limit) = (_usage.OrdinaryHistoryBytes, _usage.KeyHistoryLimit);
+        var share = HistoryLimit.ShareOf(all.Select(usage => usage.ManualHistoryBytes), room);
+        return _usage.ManualHistoryBytes <= share ? 0 : _usage.ManualHistoryBytes - KeyHistoryBudget.TrimmedSizeOf(share);
+    }
+
+    private long OrdinaryExcess(in ReadView system, List<SystemUsage> others, long limit, long ofDisks)
+    {
+        var bytes = _usage.OrdinaryHistoryBytes;
 
         // A trim may have dropped returned changes or their originals. Assume that it has, until the next search.
         _usage.ReturnedBytes = Math.Clamp(_usage.ReturnedBytes + Math.Min(0, bytes - _bytes), 0, bytes / 2);
@@ -58,8 +71,8 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
         if (total <= limit) _usage.CountedBytes = Counted;
         else if (Counted > ShareOf(limit) || Math.Abs(bytes - _searchedBytes) > _searchedBytes / 8) Search(system);
 
-        var (share, floor) = (ShareOf(limit), ShareOf(HistoryLimit.MinBytes));
-        var isReduced = limit < context.Options.HistoryBytes;
+        var (share, floor) = (ShareOf(limit), ShareOf(HistorySpace.MinBytes));
+        var isReduced = _usage.KeyHistoryLimit < context.Options.HistoryBytes;
         _usage.IsKeyHistoryReduced = isReduced && Counted > share * 3 / 4;
 
         // A rollback uses about four bytes of disk for each byte that it restores. That lowers the limit of the disks
@@ -68,7 +81,7 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
         var returningRoom = Math.Min((2 * share) - bytes, onDisks);
         _usage.KeyHistoryRoom = new HistoryRoom(Math.Max(0, share - Counted), Math.Max(0, returningRoom));
         if (Counted <= share) return 0;
-        return Counted - Math.Max(share - (share / 8), isReduced ? floor : 0);
+        return Counted - Math.Max(KeyHistoryBudget.TrimmedSizeOf(share), isReduced ? floor : 0);
 
         long ShareOf(long all) => HistoryLimit.ShareOf(
             others.Select(other => Math.Min(other.CountedBytes, other.OrdinaryHistoryBytes)).Append(Counted), all);

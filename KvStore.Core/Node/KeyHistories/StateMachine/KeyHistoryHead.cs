@@ -7,13 +7,17 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
 /// <summary>Where one <see cref="RecordedChange"/> is stored.</summary>
-/// <param name="Bytes">Its size, as the limits count it.</param>
-internal readonly record struct KeyHistoryItem(ushort Slot, long TimeMs, int Bytes);
+/// <param name="Bytes">Its size without a large value, as the limits count it.</param>
+internal readonly record struct KeyHistoryItem(ushort Slot, long TimeMs, int Bytes, LargeValue? Large = null);
 
-/// <summary>Says what a trim drops of one key's history. Both are log times.</summary>
+/// <summary>Says what a trim drops of one key's history. All are log times.</summary>
 /// <param name="EndedMs">It drops the values that were replaced, deleted or expired by this time.</param>
 /// <param name="ChangedMs">It drops the whole history if the last change was by this time.</param>
-internal readonly record struct KeyHistoryCutoff(long EndedMs, long ChangedMs);
+/// <param name="LargeMs">It drops the large values that were replaced by this time, and keeps their changes.</param>
+internal readonly record struct KeyHistoryCutoff(long EndedMs, long ChangedMs, long LargeMs = 0)
+{
+    public bool DropsValueOf(KeyHistoryItem item) => item.Large?.ReplacedMs <= LargeMs;
+}
 
 internal enum HeadForm : byte
 {
@@ -35,6 +39,7 @@ internal enum HeadForm : byte
 /// A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
 /// At feature level 5, its <see cref="HeadForm"/> follows, unless that is plain, and u16 inherited items if it is converted.
+/// At level 8, an item with a <see cref="LargeValue"/> is followed by one for that value, whose slot has the highest bit.
 /// </summary>
 internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 {
@@ -52,6 +57,7 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
     private const int MaxPlainBytes = Limits.KeyBytes - 1 - HashBytes;
 
     private const int FieldBytes = 37;
+    private const ushort LargeFlag = 1 << 15;
     private const byte HeadPrefix = (byte)'k';
     private const byte ItemPrefix = (byte)'v';
 
@@ -89,6 +95,17 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
         }
     }
 
+    /// <summary>The size of its large values, which <see cref="Bytes"/> leaves out.</summary>
+    public long LargeBytes
+    {
+        get
+        {
+            var bytes = 0L;
+            foreach (var item in Items) bytes += item.Large?.Bytes ?? 0;
+            return bytes;
+        }
+    }
+
     /// <summary>Returns the size with which a stored change counts.</summary>
     public static int BytesOf(ReadOnlySpan<byte> change) => RecordBytes + ItemBytes + change.Length;
 
@@ -113,7 +130,12 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
         var head = new KeyHistoryHead(key, firstIndex, number) { LastIndex = lastIndex, CompleteMs = completeMs, LiveUntilMs = liveUntilMs };
         head.Items.Capacity = 1 + (reader.Remaining / ItemBytes);
         while (reader.Remaining >= ItemBytes)
-            head.Items.Add(new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
+        {
+            var item = new KeyHistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32());
+            if (item.Slot < LargeFlag || head.Items.Count == 0) head.Items.Add(item);
+            else head.Items[^1] = head.Items[^1] with { Large = new(item.TimeMs, item.Bytes) };
+        }
+
         if (reader.Remaining > 0) head.Form = (HeadForm)reader.ReadUInt8();
         if (head.Form == HeadForm.Converted) head.InheritedItems = reader.ReadUInt16();
         return head;
@@ -133,6 +155,10 @@ internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
             writer.UInt16(item.Slot);
             writer.UInt64((ulong)item.TimeMs);
             writer.Int32(item.Bytes);
+            if (item.Large is not { } large) continue;
+            writer.UInt16((ushort)(item.Slot | LargeFlag));
+            writer.UInt64((ulong)large.ReplacedMs);
+            writer.Int32(large.Bytes);
         }
 
         if (Form != HeadForm.Plain) writer.UInt8((byte)Form);

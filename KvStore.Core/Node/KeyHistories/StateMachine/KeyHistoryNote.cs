@@ -9,6 +9,7 @@ namespace KvStore.Core.Node.KeyHistories.StateMachine;
 /// <summary>
 /// What may follow the operations of a Write or a Merge: u8 1 = purge, the author, and at feature level 4 u64 clock
 /// and u8 1 = unconfirmed. At feature level 6, u8 1 = <see cref="Recounts"/> may follow.
+/// At level 8, that byte is followed by u8 <see cref="LargeMiB"/>.
 /// It stays behind them when a fast write becomes detached, so a merged write keeps its author and its time.
 /// </summary>
 /// <param name="IsPurge">Whether the entry drops the history of the key that it checks.</param>
@@ -23,6 +24,12 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     /// <summary>Whether the history may lower the count of the author's stamp: see <see cref="ExactStamp"/>.</summary>
     public bool Recounts { get; init; }
 
+    /// <summary>
+    /// How many MiB of the large values that it replaces the entry may keep. The primary chooses it, so that a deletion
+    /// on a full disk copies little.
+    /// </summary>
+    public byte LargeMiB { get; init; }
+
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static KeyHistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
@@ -30,6 +37,8 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
         ClockMs = node.Topology.Level.Number < FeatureLevel.HistoryClocks ? 0 : Math.Max(1, node.Clock.WallMs),
         IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.HistoryClocks
             && !(node.Clock.IsAgreed && node.Clock.IsKnown),
+        LargeMiB = node.Topology.Level.Number < FeatureLevel.LargeValues ? (byte)0
+            : (byte)(Math.Min(LargeValue.MaxBytes, HistorySpace.LimitOn(node)) >> 20),
     };
 
     public static KeyHistoryNote Of(WriteOperations operations) =>
@@ -64,7 +73,8 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
         writer.Bool(IsPurge);
         Author.Encode(ref writer);
         EncodeClock(ref writer);
-        if (Recounts) writer.Bool(true);
+        if (Recounts || LargeMiB > 0) writer.Bool(Recounts);
+        if (LargeMiB > 0) writer.UInt8(LargeMiB);
         writer.Complete();
         var encoded = buffer.Written.ToArray();
         SpareBuffers.Return(buffer);
@@ -88,6 +98,7 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
         var isPurge = reader.ReadBool();
         var note = new KeyHistoryNote(Author.Decode(ref reader), isPurge).WithClockFrom(ref reader);
         if (reader.Remaining > 0) note = note with { Recounts = reader.ReadBool() };
+        if (reader.Remaining > 0) note = note with { LargeMiB = reader.ReadUInt8() };
         reader.End();
         return note;
     }

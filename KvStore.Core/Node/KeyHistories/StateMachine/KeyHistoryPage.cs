@@ -24,9 +24,11 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     {
         byte[] next = [];
         if (request.Scope == HistoryScope.Key) AddKey();
+        else if (request.Scope == HistoryScope.LargeValue) AddLargeValue();
         else if (request.Scope != HistoryScope.Policies) next = HeadScan.Step(view.System, request.Prefix.Span, request.Cursor.Span, AddChanged);
         var policies = Array.ConvertAll(_policies.All, policy => policy with { CompleteMs = CompleteMsOf(policy), Lineage = null });
-        var bytes = request.Prefix.IsEmpty ? (ulong)KeyHistoryState.SizeIn(view.System).Bytes : 0;
+        var size = request.Prefix.IsEmpty ? KeyHistoryState.SizeIn(view.System) : default;
+        var bytes = (ulong)(size.Bytes + size.LargeBytes);
         return new KeyHistoryReply(_policies with { All = policies }, bytes, next, _keys) { ClockMs = clockMs };
     }
 
@@ -45,15 +47,14 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     private void AddKey()
     {
         if (_policies.Find(request.Prefix.Span) is not { } policy) return;
-        var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
-        if (view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) && !info.IsTombstone
-            && KeyHistoryHead.Decode(headKey, value).Under(policy) is var head && IsShown(head))
+        if (HeadOfKey() is { } head)
         {
             _keys.Add(WithGap(HistoryOf(head, request.SinceMs), head));
             return;
         }
 
-        var lookup = view.Records.Find(request.Prefix.Span, includeOverlay: false, request.OmitsValues ? 0 : RecordedChange.MaxValueBytes, out info, out value);
+        var valueBytes = request.OmitsValues ? 0 : RecordedChange.MaxValueBytes;
+        var lookup = view.Records.Find(request.Prefix.Span, includeOverlay: false, valueBytes, out var info, out var value);
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.IsManual ? NowMs : policy.CompleteMs);
 
         // A compaction may have dropped the value of a record that has expired since.
@@ -61,6 +62,26 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         RecordedChange[] changes = stored is { Lease: 0 } ? [PlannedKeyHistory.BaselineOf(stored, policy)] : [];
         if (policy.IsManual && changes is [var baseline]) changes[0] = Dated(baseline, info.IsMerged ? NowMs : 0);
         _keys.Add(new KeyHistory(request.Prefix, CompleteMsOf(policy), changes) { IsManual = policy.IsManual });
+    }
+
+    private KeyHistoryHead? HeadOfKey()
+    {
+        var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
+        if (!view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) || info.IsTombstone) return null;
+        var head = KeyHistoryHead.Decode(headKey, value).Under(_policies.Find(request.Prefix.Span));
+        return IsShown(head) ? head : null;
+    }
+
+    private void AddLargeValue()
+    {
+        if (HeadOfKey() is not { } head) return;
+        foreach (var item in head.Items.Where(item => item.Large is not null))
+        {
+            if (ChangeOf(head, item) is var change && change.Revision.Index != request.Index) continue;
+            Invariant.Check(view.System.TryGet(LargeValue.KeyOf(head, item), includeOverlay: false, out _, out var value));
+            _keys.Add(new KeyHistory(head.Key, head.CompleteMs, [change with { Value = value.ToArray() }]));
+            return;
+        }
     }
 
     /// <summary>Appends the key's present state to a manual history, if a program has changed the key since.</summary>

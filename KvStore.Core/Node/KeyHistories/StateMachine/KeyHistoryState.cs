@@ -7,12 +7,16 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
-/// <summary>The size of a partition's key histories: u64 all, and u64 the manual ones among them unless that is 0.</summary>
-internal readonly record struct KeyHistorySize(long Bytes, long ManualBytes)
+/// <summary>The size of a partition's key histories, as three u64. Trailing zeros after the first are left out.</summary>
+/// <param name="Bytes">All heads and changes.</param>
+/// <param name="ManualBytes">The manual ones among them.</param>
+/// <param name="LargeBytes">Each <see cref="LargeValue"/>. The other two sizes leave them out.</param>
+internal readonly record struct KeyHistorySize(long Bytes, long ManualBytes, long LargeBytes)
 {
     /// <param name="sign">1 adds the head with its changes, and -1 takes it away.</param>
-    public KeyHistorySize With(KeyHistoryHead? head, int sign) => head is null ? this
-        : new(Bytes + (sign * head.Bytes), ManualBytes + (head.IsManual ? sign * head.Bytes : 0));
+    public KeyHistorySize With(KeyHistoryHead? head, int sign) => head is null ? this : new(
+        Bytes + (sign * head.Bytes), ManualBytes + (head.IsManual ? sign * head.Bytes : 0),
+        LargeBytes + (sign * head.LargeBytes));
 }
 
 /// <summary>
@@ -55,9 +59,11 @@ internal static class KeyHistoryState
     public static KeyHistorySize SizeIn(in ReadView system) =>
         system.TryGet(BytesKey, includeOverlay: false, out _, out var value) ? SizeIn(value) : default;
 
-    public static KeyHistorySize SizeIn(ReadOnlySpan<byte> value) => new(
-        value.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value),
-        value.Length <= sizeof(long) ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value[sizeof(long)..]));
+    public static KeyHistorySize SizeIn(ReadOnlySpan<byte> value)
+    {
+        var reader = WireReader.OpenAtEnd(value);
+        return new((long)reader.ReadUInt64(), (long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+    }
 
     public static void Put(PartitionStore store, in CommittedEntry entry, HistoryPolicies policies)
     {
@@ -72,10 +78,12 @@ internal static class KeyHistoryState
 
     public static void Put(IRecordWriter store, in CommittedEntry entry, KeyHistorySize size)
     {
-        Span<byte> value = stackalloc byte[2 * sizeof(long)];
+        Span<byte> value = stackalloc byte[3 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(value, size.Bytes);
         BinaryPrimitives.WriteInt64LittleEndian(value[sizeof(long)..], size.ManualBytes);
-        Put(store, entry, BytesKey, size.ManualBytes == 0 ? value[..sizeof(long)] : value);
+        BinaryPrimitives.WriteInt64LittleEndian(value[(2 * sizeof(long))..], size.LargeBytes);
+        var fields = size.LargeBytes != 0 ? 3 : size.ManualBytes != 0 ? 2 : 1;
+        Put(store, entry, BytesKey, value[..(fields * sizeof(long))]);
     }
 
     /// <summary>No record of a key history expires, because an expiry that can shrink would uncover older records.</summary>

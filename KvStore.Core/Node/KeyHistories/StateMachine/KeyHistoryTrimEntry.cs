@@ -7,20 +7,25 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
-/// <summary>An entry that drops old changes of some keys. Each has bytes16 key and the two u64 of its <see cref="KeyHistoryCutoff"/>.</summary>
+/// <summary>
+/// An entry that drops old changes of some keys. Each has bytes16 key and the two u64 of its
+/// <see cref="KeyHistoryCutoff"/>. In a <see cref="EntryKind.LargeValueTrim"/>, the cutoff of large values follows.
+/// </summary>
 internal sealed class KeyHistoryTrimEntry : EntryHandler
 {
     /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
-    public static byte[] Of(IEnumerable<(byte[] Key, KeyHistoryCutoff Cutoff)> trims)
+    public static byte[] Of(List<(byte[] Key, KeyHistoryCutoff Cutoff)> trims)
     {
+        var kind = trims.Exists(trim => trim.Cutoff.LargeMs != 0) ? EntryKind.LargeValueTrim : EntryKind.KeyHistoryTrim;
         var payload = new ByteBuffer();
-        new EntryHeader(EntryKind.KeyHistoryTrim, false, default, 0).Write(payload.Take(EntryHeader.Size));
+        new EntryHeader(kind, false, default, 0).Write(payload.Take(EntryHeader.Size));
         var writer = new WireWriter(payload);
         foreach (var (key, cutoff) in trims)
         {
             writer.Bytes16(key);
             writer.UInt64((ulong)cutoff.EndedMs);
             writer.UInt64((ulong)cutoff.ChangedMs);
+            if (kind == EntryKind.LargeValueTrim) writer.UInt64((ulong)cutoff.LargeMs);
         }
 
         writer.Complete();
@@ -55,7 +60,14 @@ internal sealed class KeyHistoryTrimEntry : EntryHandler
     {
         var trims = new List<(byte[], KeyHistoryCutoff)>();
         for (var reader = new WireReader(payload[EntryHeader.Size..]); reader.Remaining > 0;)
-            trims.Add((reader.ReadBytes16().ToArray(), new KeyHistoryCutoff((long)reader.ReadUInt64(), (long)reader.ReadUInt64())));
+        {
+            var key = reader.ReadBytes16().ToArray();
+            var cutoff = new KeyHistoryCutoff((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+            if ((EntryKind)payload[0] == EntryKind.LargeValueTrim)
+                cutoff = cutoff with { LargeMs = (long)reader.ReadUInt64() };
+            trims.Add((key, cutoff));
+        }
+
         return trims;
     }
 

@@ -26,6 +26,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     /// How many more bytes of old values the entry may copy as baselines. After that, it records only their sizes.
     /// </summary>
     private int _baselineRoom = HistoryPolicy.BaselineBytes;
+    private int _largeRoom;
     private HistoryPolicies? _trimmed;
 
     public long Records { get; private set; }
@@ -35,9 +36,14 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     {
         var note = KeyHistoryNote.Of(operations);
         if (note.ClockMs != 0) _baselineRoom = HistoryPolicy.BaselineBytesAtLevel4;
+        KeepLargeValues(note);
         if (note.IsPurge && operations.MoveNext() && operations.Current.Kind == WriteKind.Check)
             Read(operations.Current.Key.ToArray(), isPurge: true);
     }
+
+    /// <summary>Lets it keep as many large values as a note allows. A merge reads only this part of its note.</summary>
+    public void KeepLargeValues(KeyHistoryNote note) =>
+        _largeRoom = note.IsPurge ? 0 : Math.Min(LargeValue.MaxBytes, note.LargeMiB << 20);
 
     public void Read(byte[] key) => Read(key, isPurge: false);
 
@@ -52,13 +58,28 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var dropped = continues ? Math.Max(0, items - planned.Policy!.Keep) : items;
         dropped += (planned.StoredHead?.Items.Count ?? 0) - items;
         Records += 2 + dropped + (items * KeyHistoryHead.ItemBytes / BytesPerRecord);
-        if (continues && !planned.Head!.IsManual) return;
+        if (continues && !planned.Head!.IsManual)
+        {
+            if (_largeRoom > 0) ReadLarge(planned, records.FindStored(key, maxValueBytes: 0));
+            return;
+        }
+
         var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, _baselineRoom), out var last);
+        ReadLarge(planned, stored);
         _baselineRoom -= stored?.Value?.Length ?? 0;
         Records += (stored?.Value?.Length ?? 0) / BytesPerRecord;
         planned.Baseline = stored is { Lease: 0 } ? BaselineOf(stored, planned.Policy!) : null;
         if (planned.NoticesTombstones) planned.Last = last;
         planned.StoredIndex = (planned.Last?.Revision ?? stored?.Revision)?.Version.Index.Value ?? 0;
+    }
+
+    private void ReadLarge(Planned planned, PlannedRecord? stored)
+    {
+        if (stored is not { Lease: 0, UnreadBytes: > RecordedChange.MaxValueBytes and var bytes } || bytes > _largeRoom)
+            return;
+        planned.Large = records.FindLarge(planned.Key);
+        _largeRoom -= bytes;
+        Records += bytes / BytesPerRecord;
     }
 
     /// <summary>Notes that the entry trims the history of a key.</summary>
@@ -168,6 +189,8 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
             if (head.IsOutdated(planned.StoredIndex, endMs)) Append(store, entry, head, policy, GapOf(replaced, head, endMs), doubt);
         }
 
+        // The last item now describes the record that the change replaces.
+        if (planned.Large is { } large && head.Items.Count > 0) LargeValue.Keep(store, entry, head, large);
         var needsClock = note.IsUnconfirmed || nowMs - note.ClockMs > MaxLogLeadMs;
         Append(store, entry, head, policy, change, needsClock ? note : default);
         head.LastIndex = entry.Version.Index.Value;
@@ -251,7 +274,7 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
         var current = _trimmed ?? policies;
         var policy = current.Find(head.Key);
         var excess = head.ExcessAt(policy, cutoff);
-        if (excess == 0) return;
+        if (excess == 0 && !head.Items.Exists(cutoff.DropsValueOf)) return;
         var hasExpired = head.LiveUntilMs <= entry.TimeMs && !head.IsManual;
         var lastMs = Math.Max(head.Items[^1].TimeMs, hasExpired ? head.LiveUntilMs : 0);
         var isForgotten = excess == head.Items.Count && head.Form != HeadForm.Placeholder && !head.IsOrphanOf(policy)
@@ -259,6 +282,8 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         _size = _size.With(head, -1);
         Drop(store, entry, head, excess);
+        for (var i = 0; i < head.Items.Count; i++)
+            if (cutoff.DropsValueOf(head.Items[i])) LargeValue.Drop(store, entry, head, i);
         Store(store, entry, head);
         if (isForgotten) _trimmed = current.With(policy! with { CompleteMs = lastMs });
     }
@@ -267,12 +292,14 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
     {
         foreach (var item in converted.Items[manual.Items.Count..]) KeyHistoryState.Put(store, entry, converted.KeyOf(item.Slot), []);
         _size = _size.With(converted, -1);
+        for (var i = manual.Items.Count; i < converted.Items.Count; i++) LargeValue.Drop(store, entry, converted, i);
         Store(store, entry, manual);
     }
 
     private static void Drop(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, int oldest, bool reusesFirst = false)
     {
         for (var i = reusesFirst ? 1 : 0; i < oldest; i++) KeyHistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
+        for (var i = 0; i < oldest; i++) LargeValue.Drop(store, entry, head, i);
         head.Items.RemoveRange(0, oldest);
         head.InheritedItems = Math.Max(0, head.InheritedItems - oldest);
         if (oldest > 0 && head.Items.Count > 0) head.CompleteMs = Math.Max(head.CompleteMs, head.Items[0].TimeMs);
@@ -299,6 +326,9 @@ internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies 
 
         /// <summary>The stored record, if a new head or a gap may need it.</summary>
         public RecordedChange? Baseline { get; set; }
+
+        /// <summary>The stored value, if it is to be kept as a <see cref="LargeValue"/>.</summary>
+        public byte[]? Large { get; set; }
 
         /// <summary>The entry that wrote the stored record. 0 if there is none.</summary>
         public ulong StoredIndex { get; set; }

@@ -58,7 +58,8 @@ internal sealed class WriteChecks(
             return OverloadCause.UncommittedPerPartition;
 
         // Bulk writers could otherwise outrun the trimming.
-        var isHistoryFull = hasHistory && usage.KeyHistoryBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes;
+        var isHistoryFull = hasHistory
+            && usage.KeyHistoryBytes + usage.LargeValueBytes - usage.ReturnedBytes > 2 * Context.Options.HistoryBytes;
         return isHistoryFull ? OverloadCause.HistorySize : null;
     }
 

@@ -47,15 +47,18 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
         var saved = Compare(plan);
         var deletions = plan.End(prunes: overwrites);
-        Doubt.Refuse(NeighbourIn(plan), context);
+        var changed = plan.Keys.Select(key => key.ToArray());
+        if (KeyPrefix.NeighbourOf(prefix, changed, "restore that key, too") is { } doubt)
+            Doubt.Refuse(doubt with { Remedy = $"{doubt.Remedy}, use --key for one key" }, context);
 
         var manual = context.WritingAs(WriteOrigin.Manual("restore"));
         var history = await HistoryCost.AskAsync(client, prefix, manual);
-        var isSmall = _loadedBytes <= UndoOffer.MaxLoadBytes;
-        Undo = new UndoOffer(manual, client.KnownTopology!, prefix, history.Reply, isSmall ? [.. plan.Keys] : null);
-        var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null };
+        Undo = _loadedBytes > UndoOffer.MaxLoadBytes && plan.Counts is { Replaced: 0, Deleted: 0 }
+            ? UndoOffer.ForLoad(context, client.KnownTopology!, history)
+            : new UndoOffer(manual, client.KnownTopology!, prefix, history, [.. plan.Writes]);
+        var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null, NeedsNoUndo = IsOneKey };
         await run.ConfirmAsync(Undo, isListed: false);
-        if (!run.IsPlan) await WriteAsync(plan, deletions, history.For(Undo), Undo);
+        if (!run.IsPlan) await WriteAsync(plan, deletions, Undo);
         var written = run.IsPlan ? 0 : plan.Counts.Written;
         var changes = new PlanDocument(run.IsPlan, plan.Counts, run.IsPlan ? plan.Changes : [])
         {
@@ -64,7 +67,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         };
         var result = new PrefixRestoreDocument(prefix, saved, changes, snapshot.End);
         context.Print(result.Json(), result.Text() + Undo.TextAfter(written));
-        return run.End();
+        return run.End(Undo);
     }
 
     /// <summary>Returns the number of saved records.</summary>
@@ -95,26 +98,14 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         else if (plan.Want(put, overwrites || differs) is not null) _loadedBytes += put.Key.Length + put.Value.Length;
     }
 
-    /// <summary>The prefix user/4 also covers user/42. That matters only if the plan changes such a key.</summary>
-    private Doubt? NeighbourIn(KeyPlan plan)
-    {
-        if (!KeyPrefix.EndsWithinName(prefix)) return null;
-        var longer = plan.Keys.FirstOrDefault(
-            key => key.Length > prefix.Length && KeyPrefix.IsInName(key.Span[prefix.Length]));
-        return longer.IsEmpty ? null : new Doubt(
-            $"the prefix {Obstacle.Quoted(prefix)} ends within a name, so it also covers {Obstacle.Quoted(longer)}",
-            "End it with a separator such as /, use --key for one key",
-            "restore all keys that begin with it");
-    }
-
-    private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions, HistoryCost history, UndoOffer undo)
+    private async Task WriteAsync(KeyPlan plan, List<WriteOperation> deletions, UndoOffer undo)
     {
         await using var stamped = await undo.Context.ReconnectAsync(client);
         var changed = new ConcurrentQueue<byte[]>();
         await using var writer = new BulkWriter(
             stamped, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted)
         {
-            History = history,
+            History = undo.Cost,
             OnConflict = changed.Enqueue,
         };
         _writer = writer;

@@ -25,7 +25,7 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
     /// <exception cref="UsageException">They are too large.</exception>
     public async Task PrepareAsync(KeyPlan plan)
     {
-        var bytes = plan.Removed.Sum(old => (long)old.KeyBytes + old.ValueBytes);
+        var bytes = plan.Writes.Sum(write => (long)write.Key.Length + write.OldBytes) ?? 0;
         if (bytes > MaxBytes)
         {
             throw new UsageException($"--undo-on-failure keeps at most {MaxBytes >> 20} MiB of old records, but this "
@@ -69,9 +69,10 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
         var reverting = context.WritingAs(origin).Until(CancellationToken.None);
         var cost = await HistoryCost.AskAsync(client, prefix, reverting);
         var topology = client.KnownTopology!;
-        var offer = new UndoOffer(reverting, topology, prefix, cost.Reply, change.ConvertAll(write => write.Key));
+        var writes = change.ConvertAll(write => new KeyWrite(write.Key, write.Previous?.Value.Length ?? 0));
+        var offer = new UndoOffer(reverting, topology, prefix, cost, writes);
         var writer = new ConditionalBatches(
-            change.Select(Inverse), topology.PartitionCount, write => cost.Of(write.Key.Span, 0));
+            change.Select(Inverse), topology.PartitionCount, write => cost.Of(write.Key, 0));
         await using var stamped = await offer.Context.ReconnectAsync(client);
         try
         {

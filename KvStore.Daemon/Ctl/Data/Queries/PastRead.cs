@@ -9,12 +9,14 @@ internal static class PastRead
 {
     public static async Task<ReadResult> GetAsync(KvClient client, byte[] key, HistoryPoint point, CancellationToken cancellation)
     {
-        var history = await (await client.HistoryReaderAsync(cancellation)).ReadAsync(key, point.TimeMs);
+        var reader = await client.HistoryReaderAsync(cancellation);
+        var history = await reader.ReadAsync(key, point.TimeMs);
         var past = Verdict.At(history, point, (long)client.ClusterTimeMs);
         if ((past.IsAssumed ? Obstacle.NotRecorded(key) : past.Obstacle) is { } obstacle) throw obstacle.Refusal();
+        if (past.Record is { } record) past = past with { Record = await reader.WithValueAsync(key, record) };
         if (past.Record is { Value: null } large)
         {
-            // A large value is not in the history, but it may still be the current one.
+            // A large value enters the history only when it is replaced.
             var current = await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, cancellation);
             return current.Found && current.Revision == large.Revision ? current : throw Obstacle.ValueNotKept(key, large).Refusal();
         }

@@ -105,7 +105,7 @@ internal sealed class BulkWriter(
 
         var partition = KeyPartition.Of(put.Key.Span, partitions);
         if (IsSorted && partition > _highestPartition) return new ValueTask(BeginPartitionAsync(partition, put, position));
-        var cost = keepsExisting || put.Condition.Kind == ConditionKind.IfAbsent ? 0 : History.Of(put.Key.Span);
+        var cost = keepsExisting || put.Condition.Kind == ConditionKind.IfAbsent ? 0 : History.Of(put.Key);
         var full = _filling[partition] is { } filling && !filling.HasCapacityFor(put, cost) ? Take(partition) : null;
         var batch = _filling[partition] ??= Begin(position);
         var operations = batch.Operations;

@@ -16,7 +16,12 @@ internal sealed class HistoryCost(HistoryPolicies? policies)
     /// <summary>The answer from which the policies come. Null if there was none.</summary>
     public KeyHistoryReply? Reply { get; private init; }
 
-    public static async Task<HistoryCost> AskAsync(KvClient client, byte[] prefix, CtlContext context)
+    /// <summary>The sizes of the large values that the command replaces.</summary>
+    private Dictionary<ReadOnlyMemory<byte>, int> LargeSizes { get; init; } = [];
+
+    /// <param name="anyKey">A key to ask about if the token may not read all of the prefix.</param>
+    public static async Task<HistoryCost> AskAsync(
+        KvClient client, byte[] prefix, CtlContext context, ReadOnlyMemory<byte> anyKey = default)
     {
         try
         {
@@ -24,20 +29,30 @@ internal sealed class HistoryCost(HistoryPolicies? policies)
             var reply = await reader.PoliciesAsync(prefix.AsMemory(..Math.Min(prefix.Length, Limits.KeyBytes)));
             return new HistoryCost(reply.Policies) { Reply = reply };
         }
+        catch (KvException denied) when (denied.Code == KvError.Unauthorized && !anyKey.IsEmpty)
+        {
+            return await AskAsync(client, anyKey.ToArray(), context);
+        }
         catch (KvException failure) when (failure.Code != KvError.Cancelled)
         {
-            // A token may write some keys without a right to the whole prefix, and a fast write needs no primary.
+            // A fast write needs no primary.
             return new HistoryCost(null);
         }
     }
 
-    /// <summary>Leaves out the manual policy if the command has turned out to be a bulk load.</summary>
-    public HistoryCost For(UndoOffer undo) => new(policies?.For(undo.Context.Settings.WriteOrigin.IsManual));
+    /// <summary>Returns the cost of some writes. The manual policy counts only if they are manual.</summary>
+    public HistoryCost For(WriteOrigin origin, IEnumerable<KeyWrite> writes) => new(policies?.For(origin.IsManual))
+    {
+        Reply = Reply,
+        LargeSizes = writes.Where(write => write.OldBytes > RecordedChange.MaxValueBytes)
+            .ToDictionary(write => write.Key, write => write.OldBytes!.Value, KeyComparer.Instance),
+    };
 
     /// <param name="oldBytes">The size of the key's value, if the writer knows it.</param>
-    public int Of(ReadOnlySpan<byte> key, int oldBytes = RecordedChange.MaxValueBytes)
+    public int Of(ReadOnlyMemory<byte> key, int? oldBytes = null)
     {
-        var hasHistory = policies is null || policies.Find(key) is not null;
-        return hasHistory && oldBytes <= RecordedChange.MaxValueBytes ? oldBytes : 0;
+        if (policies is not null && policies.Find(key.Span) is null) return 0;
+        var bytes = oldBytes ?? LargeSizes.GetValueOrDefault(key, RecordedChange.MaxValueBytes);
+        return bytes > RecordedChange.MaxValueBytes && Reply is { LargeBytes: 0 } ? 0 : bytes;
     }
 }

@@ -43,9 +43,9 @@ internal sealed class KeyPlan(PlanDetail detail)
     /// <summary>The keys that it writes.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Keys => _planned.Keys.Select(key => (ReadOnlyMemory<byte>)Encoding.Latin1.GetBytes(key));
 
-    /// <summary>The sizes of the records that it replaces or deletes.</summary>
-    public IEnumerable<(int KeyBytes, int ValueBytes)> Removed =>
-        _planned.Where(planned => planned.Value.Action != "add").Select(planned => (planned.Key.Length, planned.Value.OldBytes));
+    public IEnumerable<KeyWrite> Writes => _planned.Select(planned => new KeyWrite(
+        Encoding.Latin1.GetBytes(planned.Key), planned.Value.NewBytes,
+        planned.Value.Action == "add" ? null : planned.Value.OldBytes));
 
     public IReadOnlyList<SkippedKey> Skipped => _skipped;
 
@@ -224,11 +224,13 @@ internal sealed class KeyPlan(PlanDetail detail)
             : detail == PlanDetail.MaskedValues && HasSecret(stored, write) ? SecretKeys.Mask
             : ValueDiff.Of(_diffBytes < MaxTextBytes ? stored.Value : null, stored.Bytes, write.Value.Span);
         _diffBytes += 2L * (diff?.Length ?? 0);
-        _planned[Encoding.Latin1.GetString(write.Key.Span)] = new Planned(action, write.Condition, stored.Bytes, diff, step);
+        _planned[Encoding.Latin1.GetString(write.Key.Span)] =
+            new Planned(action, write.Condition, stored.Bytes, write.Value.Length, diff, step);
         return write;
     }
 
-    private readonly record struct Planned(string Action, WriteCondition Condition, int OldBytes, string? Diff, UndoStep? Step);
+    private readonly record struct Planned(
+        string Action, WriteCondition Condition, int OldBytes, int NewBytes, string? Diff, UndoStep? Step);
 
     /// <summary>The hash of a value is enough to compare it.</summary>
     private readonly record struct Stored(

@@ -23,6 +23,9 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     /// <summary>Whether it asks on a terminal before it deletes keys.</summary>
     public bool Asks { get; init; }
 
+    /// <summary>Set if the command line names the plan's only key, or if the command only compares.</summary>
+    public bool NeedsNoUndo { get; init; }
+
     /// <summary>
     /// Set for an undo or a rollback. Unless that is atomic, it goes on past a key that changes, because the history
     /// may be trimmed before the user can repeat the command.
@@ -38,7 +41,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var cost = writes.Count > 0 ? await HistoryCost.AskAsync(client, prefix, context) : HistoryCost.None;
-        var undo = new UndoOffer(context, topology, prefix, cost.Reply, [.. plan.Keys]);
+        var undo = new UndoOffer(context, topology, prefix, cost, [.. plan.Writes]);
         var writer = WriterOf(writes);
         var goesOn = Undone is not null && !writer.IsAtomic;
 
@@ -52,7 +55,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
             if (!IsPlan && writes.Count > 0)
             {
                 await using var stamped = await undo.Context.ReconnectAsync(client);
-                if (goesOn) await WriteAroundChangesAsync(stamped, writes, topology.PartitionCount, cost);
+                if (goesOn) await WriteAroundChangesAsync(stamped, writes, topology.PartitionCount, undo.Cost);
                 else await writer.RunAsync(stamped, output.Interrupted);
             }
         }
@@ -72,25 +75,27 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var result = PlanDocument.Of(plan, IsPlan) with { ChangeId = undo.IdAfter(written) };
         if (Sequel is null) output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
         else if (!output.Settings.Json) output.Print(result.CountsText);
-        var status = End();
+        var status = End(undo);
         return Sequel is null ? status : await Sequel(new PlanOutcome(result, writer.Applied, undo.TextAfter(written)));
 
         ConditionalBatches WriterOf(List<WriteOperation> planned) =>
-            new(planned, topology.PartitionCount, write => cost.Of(write.Key.Span, plan.OldBytesOf(write.Key.Span)));
+            new(planned, topology.PartitionCount, write => cost.Of(write.Key, plan.OldBytesOf(write.Key.Span)));
     }
 
-    /// <summary>Names the skipped keys, and warns. It asks about deletions.</summary>
+    /// <summary>Names the skipped keys, refuses a loss that no undo can revert, and asks about deletions.</summary>
     /// <param name="isListed">Whether the user sees the list of changes already.</param>
-    /// <exception cref="UsageException">The answer is not yes.</exception>
+    /// <exception cref="UsageException">It refuses, or the answer is not yes.</exception>
     public async Task ConfirmAsync(UndoOffer undo, bool isListed)
     {
         TellSkipped();
+        if (!IsPlan && !NeedsNoUndo) Doubt.Refuse(undo.Loss, context);
         var (added, replaced, deleted, _, _) = plan.Counts;
-        var loss = undo.WarningFor(
-            replaced + deleted, plan.Removed.Sum(old => (long)old.KeyBytes + old.ValueBytes),
-            plan.Removed.Select(old => old.ValueBytes).DefaultIfEmpty().Max());
-        foreach (var doubt in Undone?.Doubts(context.Settings.Credentials?.TokenName ?? "") ?? []) context.Warn(doubt);
-        context.Warn(loss);
+        if (IsPlan || (Asks && deleted > 0 && Confirmation.CanAsk(context)))
+        {
+            foreach (var note in Undone?.Reach(context.Settings.Credentials?.TokenName ?? "") ?? [])
+                context.Say($"kvctl: {note}");
+        }
+
         if (IsPlan || !Confirmation.CanAsk(context)) return;
         if (deleted > 0 && (Asks || !(isListed || context.Settings.Json)))
         {
@@ -104,9 +109,11 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     }
 
     /// <summary>Returns the exit status after all writes.</summary>
-    public int End()
+    /// <exception cref="UsageException">It has only shown the plan, and would refuse to write it.</exception>
+    public int End(UndoOffer undo)
     {
         TellSkipped();
+        if (IsPlan && !NeedsNoUndo) Doubt.Refuse(undo.Loss, context);
         if (plan.Counts.Skipped == 0) return ExitCode.Done;
         var more = plan.Counts.Skipped > NamedKeys ? "; --json lists more" : "";
         context.Say($"kvctl: keys that do not get their wanted state: {HumanText.Count(plan.Counts.Skipped)}{more}");

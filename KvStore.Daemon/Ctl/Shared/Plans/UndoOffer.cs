@@ -1,97 +1,74 @@
-using System.Text;
 using KvStore.Daemon.Ctl.Framework.Arguments;
-using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
 
-/// <summary>Gives a command with many keys its id, says beforehand what no undo can bring back, and prints its undo.</summary>
+/// <summary>
+/// Gives a command with many keys its id, and prints its undo. If the history would not keep all of the command, it
+/// offers no undo, and has a doubt about the values that the command destroys.
+/// </summary>
 internal sealed class UndoOffer
 {
-    /// <summary>A larger import or restore is a bulk load, which would push everything else out of the history.</summary>
+    /// <summary>A larger import or restore that replaces nothing is a bulk load, which no history records.</summary>
     public const int MaxLoadBytes = 256 << 10;
 
-    public const string AsProgram = "it writes as a program, as under 'lock' and 'exec'; KVCTL_MANUAL=true records it";
-
-    /// <summary>About what a key and its changes take in a history, beside the key and the value.</summary>
-    private const int KeyBytes = 400;
-
     private readonly byte[] _prefix;
-    private readonly long _roomBytes;
-    private readonly bool _hasRollback;
 
-    /// <summary>Why the command has no undo. Null if it has one, or is a program's without a terminal.</summary>
-    private readonly string? _lack;
-
-    /// <param name="history">The policies under the prefix. Null if they are unknown.</param>
-    /// <param name="keys">Each key that the command may write, once. Null for a bulk load.</param>
+    /// <param name="writes">Each key that the command may write, once.</param>
     public UndoOffer(
-        CtlContext context, TopologyReply topology, byte[] prefix, KeyHistoryReply? history,
-        IReadOnlyCollection<ReadOnlyMemory<byte>>? keys)
+        CtlContext context, TopologyReply topology, byte[] prefix, HistoryCost history,
+        IReadOnlyCollection<KeyWrite> writes)
     {
         _prefix = prefix;
-        _hasRollback = history?.Policies.Find(prefix) is { IsManual: false };
-
-        // The undo needs as much room again.
-        _roomBytes = history is not { ClockMs: > 0 } ? long.MaxValue
-            : history.Room.Bytes / 2 * (KeyPartition.HasTag(prefix) ? 1 : topology.Members.Count);
-        var stamped = context.Stamped(keys?.Count ?? 0);
-        _lack = context.Settings.WriteOrigin.IsManual ? LackOf(stamped.Settings.WriteOrigin, topology.Level, history, keys)
-            : context.Streams.ErrorIsTerminal ? AsProgram
+        var stamped = context.Stamped(writes.Count);
+        if (context.Settings.WriteOrigin.IsManual)
+            Lack = UndoLack.Of(writes, stamped.Settings.WriteOrigin, topology, history.Reply);
+        Context = Lack switch
+        {
+            null or { IsPartial: true } => stamped,
+            { Floods: true } => context.WritingAs(WriteOrigin.Program),
+            _ => context,
+        };
+        Cost = history.For(Context.Settings.WriteOrigin, writes);
+        Loss = writes.FirstOrDefault(write => write.OldBytes is not null).Key is { IsEmpty: false } key
+            ? LossOf(key, Lack)
             : null;
-        Context = keys is null ? context.WritingAs(WriteOrigin.Program) : _lack is null ? stamped : context;
     }
 
-    public static string LargeValue => $"the history keeps no value above {RecordedChange.MaxValueBytes >> 10} KiB";
+    /// <summary>Null if the command has an undo, or is a program's.</summary>
+    public UndoLack? Lack { get; }
+
+    /// <summary>Set if the command replaces or deletes a value, and has no undo.</summary>
+    public Doubt? Loss { get; }
 
     /// <summary>The command writes through a new connection of this context, because the id travels in the handshake.</summary>
     public CtlContext Context { get; }
 
-    public ChangeStamp? Stamp => Context.Settings.WriteOrigin.Stamp;
+    public HistoryCost Cost { get; }
 
-    /// <summary>The warning for a command that overwrites or deletes records, if no history can bring them back.</summary>
-    public string? Warning => _lack is null || _hasRollback ? null
-        : $"this command has no undo, because {_lack}. Without a history, only a backup has the old values";
+    private ChangeStamp? Stamp => Lack is null ? Context.Settings.WriteOrigin.Stamp : null;
 
-    /// <summary>Returns the <see cref="Warning"/>, or one about the size of the records that the command removes.</summary>
-    /// <param name="bytes">The size of their keys and values.</param>
-    public string? WarningFor(long keys, long bytes, long largestValue)
-    {
-        if (keys == 0) return null;
-        if (Stamp is null && !_hasRollback) return Warning;
-        var cause = bytes + (keys * KeyBytes) > _roomBytes
-            ? $"these keys take {HumanText.Bytes((ulong)bytes)}, which may be more than the history keeps"
-            : largestValue > RecordedChange.MaxValueBytes ? LargeValue : null;
-        return cause is null ? null : $"{cause}, so only a backup can bring all old values back";
-    }
+    /// <summary>Returns an offer without an undo, for a command that writes as a program does.</summary>
+    public static UndoOffer ForLoad(CtlContext context, TopologyReply topology, HistoryCost history) =>
+        new(context.WritingAs(WriteOrigin.Program), topology, [], history, []);
+
+    /// <param name="key">One of the keys whose values the command destroys.</param>
+    public static Doubt? LossOf(ReadOnlyMemory<byte> key, UndoLack? lack) => lack is null ? null : new Doubt(
+        $"this command would destroy values, such as that of {Obstacle.Quoted(key)}, and has no undo: {lack.Cause}",
+        lack.Remedy, "proceed without an undo");
 
     public string? IdAfter(long written) => written > 0 ? Stamp?.Id : null;
 
     /// <summary>Returns the line with the undo. It is empty if there is none.</summary>
     public string TextAfter(long written) =>
-        written == 0 ? ""
-        : Stamp is { } stamp ? $"To undo: {CommandOf(stamp, isWhole: written >= stamp.Keys)}\n"
-        : _lack is not null && _hasRollback ? "This command has no id for an undo. 'kvctl rollback --to TIME' reverts it.\n"
-        : "";
+        written > 0 && Stamp is { } stamp ? $"To undo: {CommandOf(stamp, isWhole: written >= stamp.Keys)}\n" : "";
 
     /// <summary>Names the undo of a command that has stopped half-way.</summary>
     public void SayAfterFailure()
     {
         if (Stamp is { } stamp) Context.Say($"kvctl: to undo what was written: {CommandOf(stamp, isWhole: false)}");
-    }
-
-    private static string? LackOf(
-        WriteOrigin origin, FeatureLevel level, KeyHistoryReply? history, IReadOnlyCollection<ReadOnlyMemory<byte>>? keys)
-    {
-        if (keys is null) return $"it loads more than {MaxLoadBytes >> 10} KiB";
-        if (level.Number < FeatureLevel.ManualChanges) return $"that needs feature level {FeatureLevel.ManualChanges}";
-        if (keys.FirstOrDefault(key => history is not null && history.Policies.Find(key.Span) is null) is { IsEmpty: false } other)
-            return $"no history is kept for {Obstacle.Quoted(other)}";
-        if (keys.Count > ChangeStamp.MaxKeys) return $"it writes more than {HumanText.Count(ChangeStamp.MaxKeys)} keys";
-        var isTooLong = level.Trial < FeatureLevel.LongNotes && Encoding.UTF8.GetByteCount(origin.Note) > Author.MaxMessageBytes;
-        return isTooLong ? "release 0.4 has no room for an id behind so long a message" : null;
     }
 
     private string CommandOf(ChangeStamp stamp, bool isWhole) => $"kvctl undo {stamp.Id}"

@@ -115,7 +115,7 @@ internal sealed class PrefixRestoreTests
     public async Task A_prefix_that_changes_no_neighbour_is_restored(
         bool isTerminal, string prefix, string other, string mode)
     {
-        await using var scene = new UndoScene();
+        await using var scene = UndoScene.Manual();
         scene.Put(other, "live");
         string[] restore = ["snapshot", "restore", await SaveAsync(scene), "--prefix", prefix, mode];
 

@@ -76,7 +76,7 @@ internal sealed class EtcdImportTests
         await ImportAsync("{'header':{'revision':4999}}");
         var last = ((string[])["k/b", "k/a", "k/c", "k/l", "k/old"]).Max(key => _etcd.Write(key));
 
-        var run = await ImportAsync(Export.Replace(C, $"{C},{Leased}"), "--json");
+        var run = await ImportAsync(Export.Replace(C, $"{C},{Leased}"), "--json --yes");
         run.Code.ShouldBe(ExitCode.Done);
         run.Error.ShouldMatch("input: .*k/l.*\n.*input: .*k/old.*\n.*surplus keys: 2");
         run.Documents[^1].GetProperty("surplus").GetString().ShouldBe("2");

@@ -163,6 +163,8 @@ internal sealed class ImportCommandTests
     /// <summary>Gives a text. Who reads on waits for ever, whatever the token says.</summary>
     private sealed class IdlePipe(string text, Action idle) : MemoryStream(Encoding.UTF8.GetBytes(text))
     {
+        public override bool CanSeek => false;
+
         public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
         {
             if (Read(buffer.Span) is > 0 and var read) return read;
@@ -174,6 +176,8 @@ internal sealed class ImportCommandTests
     /// <summary>Gives a text after something has happened.</summary>
     private sealed class LatePipe(string text, Task before) : MemoryStream(Encoding.UTF8.GetBytes(text))
     {
+        public override bool CanSeek => false;
+
         public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
         {
             await before;

@@ -14,7 +14,7 @@ internal sealed class PrefixTests
     public async Task A_prefix_deletes_its_keys_and_no_others()
     {
         await using var node = await FilledAsync("b", "tmp", "tmp/a b", "tmp/c\nb", "tmp0");
-        (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/")).Out.ShouldBe("Records deleted: 2.\n");
+        (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/")).Out.ShouldStartWith("Records deleted: 2.\nTo undo");
         ScanRequest.Decode(node.Only(FrameType.Scan)).Consistency.ShouldBe(ReadConsistency.Quorum);
         (await CtlRun.AtAsync(node, "scan", "--keys-only")).Out.ShouldBe("b\ntmp\ntmp0\n");
         (await CtlRun.AtAsync(node, "delete", "--prefix", "dG1w", "--key-base64", "--json", "--yes"))
@@ -107,7 +107,7 @@ internal sealed class PrefixTests
 
     private static async Task<ScriptedNode> FilledAsync(params string[] keys)
     {
-        var node = ScriptedNode.Whole();
+        var node = ScriptedNode.WithHistory();
         foreach (var key in keys) (await CtlRun.AtAsync(node, "put", key, "v")).Code.ShouldBe(ExitCode.Done);
         return node;
     }

@@ -25,6 +25,7 @@ internal sealed class SyncAndEditTests
         _parent = Directory.CreateTempSubdirectory("kvd-test-");
         _folder = _parent.CreateSubdirectory("source").FullName;
         _kvctl = new SimGateway();
+        await _kvctl.RunAsync("history", "enable", "--manual");
         _client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [_kvctl.Address], Timeout = TimeSpan.FromSeconds(60) });
     }
 

@@ -43,9 +43,9 @@ internal sealed partial class QuestionTests
     }
 
     [Test]
-    public async Task A_write_without_an_undo_does_not_ask([Values("large", "no policy", "under lock")] string cause)
+    public async Task A_write_that_replaces_a_value_does_not_ask([Values("large", "under lock")] string cause)
     {
-        await using var scene = cause == "no policy" ? new UndoScene(prefix: "") : UndoScene.Manual();
+        await using var scene = UndoScene.Manual();
         if (cause == "under lock") scene.Gateway.Variables["KVCTL_MANUAL"] = "false";
         scene.Put("source/a", "1");
         string[] lines =

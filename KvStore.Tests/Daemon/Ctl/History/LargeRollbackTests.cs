@@ -29,13 +29,13 @@ internal sealed class LargeRollbackTests
             scene.Wait(300);
             return writes-- > 0 ? null : Refusal();
         };
-        var first = await scene.RunAsync("rollback", "--prefix", prefix, "--to", time);
+        var first = await scene.RunAsync("rollback", "--prefix", prefix, "--to", time, "--yes");
         first.Code.ShouldBe(10, first.Error);
         first.Error.ShouldNotContain(Warning);
         scene.Gateway.BeforeWrite = null;
         scene.Wait(10_000);
 
-        var repeat = await scene.RunAsync("rollback", "--prefix", prefix, "--to", time);
+        var repeat = await scene.RunAsync("rollback", "--prefix", prefix, "--to", time, "--yes");
         repeat.Code.ShouldBe(0, repeat.Error);
         scene.ValueOf(last).ShouldBe(ValueOf(Keys - 1));
         scene.Wait(10_000);

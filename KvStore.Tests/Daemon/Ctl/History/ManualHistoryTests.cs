@@ -124,8 +124,8 @@ internal sealed class ManualHistoryTests
         var time = scene.Mark();
         scene.Put("k", "program");
         await scene.RunAsync("add", "n");
-        await scene.Gateway.RunAsync(isTerminal: false, "import", scene.FileWith("""{"key":"i","value":"v"}""" + new string('\n', 300_000)));
-        scene.ValueOf("i").ShouldBe("v");
+        await scene.RunAsync("import", scene.FileWith($$"""{"key":"i","value":"{{new string('v', 300_000)}}"}"""));
+        scene.ValueOf("i")!.Length.ShouldBe(300_000);
         (await BytesAsync(scene)).ShouldBe(0);
         (await scene.RunAsync("rollback", "k")).Code.ShouldBe(2);
         var rollback = await scene.RunAsync("rollback", "--prefix", "i", "--to", time);
@@ -145,7 +145,8 @@ internal sealed class ManualHistoryTests
         await scene.RunAsync("put", "shop/k", "one");
         await scene.RunAsync("put", "shop/k", "two");
         (await scene.RunAsync("history", "enable", "shop/")).Error
-            .ShouldMatch(level == 4 ? "deletes past values such as those of 'shop/k'.*finalize-upgrade" : "such as those of 'shop/k', stay for 'kvctl undo'");
+            .ShouldMatch(level == 4 ? "deletes past values, such as those of 'shop/k'.*finalize-upgrade" : "^$");
+        await scene.RunAsync("history", "enable", "shop/", "--yes");
         scene.Put("shop/k", "three");
         (await scene.RunAsync("rollback", "shop/k")).Code.ShouldBe(0);
         scene.ValueOf("shop/k").ShouldBe("two");
@@ -179,14 +180,6 @@ internal sealed class ManualHistoryTests
         (await BytesAsync(scene)).ShouldBeInRange(200_000, 3 * Limit);
         var plan = await scene.RunAsync("rollback", "--prefix", "kept/", "--to", time, "--plan");
         plan.Out.ShouldContain("deleted: 40", customMessage: plan.Error);
-    }
-
-    [Test]
-    public async Task A_deletion_that_the_history_cannot_keep_says_so_first()
-    {
-        await using var scene = UndoScene.Manual();
-        scene.Put("big/k", new string('v', RecordedChange.MaxValueBytes + 1));
-        (await scene.RunAsync("delete", "--prefix", "big/")).Error.ShouldContain("only a backup can bring all old values back");
     }
 
     [Test]

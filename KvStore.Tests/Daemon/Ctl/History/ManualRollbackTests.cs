@@ -93,8 +93,9 @@ internal sealed class ManualRollbackTests
         (run.Code, scene.ValueOf("shop/b")).ShouldBe((0, "fix"));
         words[^1] = scene.Mark();
         scene.Put("shop/orders/1", "paid");
-        run = await scene.Gateway.RunAsync(isTerminal: true, words);
+        run = await scene.Gateway.RunAsync(isTerminal: true, [.. words, "--plan"]);
         run.Error.ShouldMatch("(?s)recorded outside 'shop/orders/'.*what programs have written there. Keys: 1");
+        run = await scene.Gateway.RunAsync(isTerminal: true, words);
         (run.Code, scene.ValueOf("shop/orders/1")).ShouldBe((0, "old"));
     }
 
@@ -134,6 +135,7 @@ internal sealed class ManualRollbackTests
 
         var end = await scene.RunAsync(isForAll ? ["history", "enable", "--manual"] : ["history", "disable", "{shop}/"]);
         end.Error.ShouldMatch(isForAll ? "such as those of '{shop}/b'" : "^$");
+        if (isForAll) await scene.RunAsync("history", "enable", "--manual", "--yes");
         (await scene.RunAsync("history", "show", "--prefix", "{shop}/")).Out.ShouldNotContain("secret");
         scene.Wait(7_000);
         ((await scene.RunAsync(undo)).Code, scene.ValueOf("{shop}/b")).ShouldBe((0, "good"));

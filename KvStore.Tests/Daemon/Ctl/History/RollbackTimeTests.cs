@@ -189,7 +189,7 @@ internal sealed class RollbackTimeTests
         (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", between)).Code.ShouldBe(0);
         scene.ValueOf("{shop}/order").ShouldBe("paid");
         (await scene.RunAsync("history", "show", "--prefix", "{shop}/", "--since", between)).Out.ShouldContain("put (merged)");
-        (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", before)).Code.ShouldBe(0);
+        (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", before, "--yes")).Code.ShouldBe(0);
         scene.ValueOf("{shop}/order").ShouldBeNull();
     }
 

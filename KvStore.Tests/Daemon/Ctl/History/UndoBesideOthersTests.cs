@@ -46,8 +46,8 @@ internal sealed class UndoBesideOthersTests
         (await scene.RunAsync("rollback", "k")).Error.ShouldContain("rollback KEY --to REVISION");
         if (!isLast) await scene.RunAsync("put", "k", "later");
 
+        (await scene.RunAsync([.. words, "--plan"])).Error.ShouldContain("undoes what a program has written");
         var run = await scene.RunAsync(words);
-        run.Error.ShouldContain("undoes what a program has written");
         (run.Code, scene.ValueOf("k")).ShouldBe((0, "good"));
         (await scene.RunAsync(UndoScene.UndoOf(run.Out))).Code.ShouldBe(0);
         scene.ValueOf("k").ShouldBe(isLast ? written : "later");

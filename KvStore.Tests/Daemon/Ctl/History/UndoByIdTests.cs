@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.History;
 
-/// <summary>`kvctl undo`, and the commands that print it or warn that they have none.</summary>
+/// <summary>`kvctl undo`, and the commands that print it.</summary>
 [Parallelizable]
 internal sealed class UndoByIdTests
 {
@@ -116,23 +116,6 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
-    public async Task A_command_that_writes_as_a_program_warns_on_a_terminal()
-    {
-        await using var scene = UndoScene.Manual();
-        scene.Put("shop/a", "old");
-        (scene.Gateway.Variables["KVCTL_MANUAL"], scene.Gateway.Answer) = ("false", "no");
-        foreach (var (command, left) in ((string, string)[])[("put shop/a 1", "1"), ("delete --prefix shop/", "-")])
-        {
-            var run = await scene.Gateway.RunAsync(isTerminal: true, command.Split(' '));
-            run.Error.ShouldMatch("has no undo.*KVCTL_MANUAL=true");
-            (run.Code, Values(scene)).ShouldBe((0, $"{left} - -"));
-        }
-
-        scene.Put("shop/a", "old");
-        (await scene.RunAsync("delete", "--prefix", "shop/")).Error.ShouldBeEmpty();
-    }
-
-    [Test]
     public async Task A_small_load_has_an_undo([Values("pipe", "restore", "batch")] string source)
     {
         await using var scene = UndoScene.Manual();
@@ -143,41 +126,17 @@ internal sealed class UndoByIdTests
     }
 
     [Test]
-    public async Task A_large_load_says_first_that_it_has_no_undo([Values("pipe", "restore")] string source)
+    public async Task A_large_load_has_an_undo_if_it_replaces_a_value([Values("pipe", "restore")] string source)
     {
         await using var scene = UndoScene.Manual();
         var words = Load(scene, source, new string('v', 300_000));
-        scene.Gateway.Answer = "no";
-        (await scene.Gateway.RunAsync(isTerminal: true, words)).Error.ShouldNotContain("has no undo");
-        foreach (var isTerminal in (bool[])[true, false])
-        {
-            scene.Put("shop/a", "good");
-            var run = await scene.Gateway.RunAsync(isTerminal, words);
-            run.Error.ShouldContain("has no undo, because it loads more than 256 KiB");
-            run.Out.ShouldNotContain("To undo");
-            (run.Code, scene.ValueOf("shop/a")!.Length).ShouldBe((0, 300_000));
-        }
-    }
+        var first = await scene.RunAsync(words);
+        (first.Code, first.Error, scene.Gateway.LastStamp).ShouldBe((0, "", null));
 
-    [Test]
-    public async Task A_command_warns_before_it_removes_a_value_that_no_history_keeps([Values] bool hasPolicy)
-    {
-        await using var scene = hasPolicy ? UndoScene.Manual() : new UndoScene(prefix: "");
-        var value = hasPolicy ? new string('v', RecordedChange.MaxValueBytes + 1) : "small";
-        scene.Gateway.Answer = "no";
-        var file = scene.FileWith("a=1");
-        string[] commands =
-            [$"sync {file} shop/", "delete --prefix shop/", $"import {file} --format env --prefix shop/", "put shop/a 1", "delete shop/a"];
-        foreach (var command in commands)
-        {
-            scene.Put("shop/a", value);
-            var run = await scene.Gateway.RunAsync(isTerminal: true, command.Split(' '));
-            run.Error.ShouldContain(hasPolicy ? "keeps no value above 256 KiB" : "no history is kept for 'shop/a'", customMessage: command);
-            (run.Code, scene.ValueOf("shop/a") == value).ShouldBe((0, false), command);
-        }
-
-        (await scene.Gateway.RunAsync(isTerminal: true, "put", "shop/new", "1")).Error.ShouldBeEmpty();
-        (await scene.Gateway.RunAsync(isTerminal: true, "put", "shop/a", "1", "--yes")).Code.ShouldBe(0);
+        scene.Put("shop/a", "good");
+        var undo = UndoScene.UndoOf((await scene.RunAsync(words)).Out);
+        scene.ValueOf("shop/a")!.Length.ShouldBe(300_000);
+        ((await scene.RunAsync(undo)).Code, Values(scene)).ShouldBe((0, "good - -"));
     }
 
     [Test]

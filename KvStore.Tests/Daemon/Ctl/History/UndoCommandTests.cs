@@ -45,7 +45,7 @@ internal sealed class UndoCommandTests
     [Test]
     public async Task A_restore_writes_only_what_it_has_shown()
     {
-        await using var scene = new UndoScene();
+        await using var scene = UndoScene.Manual();
         foreach (var key in (string[])["shop/a", "shop/b", "shop/junk"]) scene.Put(key, "wrong");
         var path = Path.Combine(scene.Folder, "snapshot");
         await File.WriteAllBytesAsync(path, SnapshotFiles.Link(1, 0, 1_000, ("shop/a", "saved"), ("shop/b", "saved")));
@@ -72,11 +72,11 @@ internal sealed class UndoCommandTests
 
         (await scene.RunAsync(command switch
         {
-            "delete" => ["delete", "--prefix", "{shop}/"],
-            "sync" => ["sync", scene.Folder, "{shop}/", "--prune"],
-            _ => ["import", file],
+            "delete" => ["delete", "--prefix", "{shop}/", "--yes"],
+            "sync" => ["sync", scene.Folder, "{shop}/", "--prune", "--yes"],
+            _ => ["import", file, "--yes"],
         })).Code.ShouldBe(0);
-        var plan = await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", time, "--plan");
+        var plan = await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", time, "--plan", "--yes");
         plan.Code.ShouldBe(0, plan.Error);
         plan.Out.Split("{shop}/doc").Length.ShouldBe(141);
     }
