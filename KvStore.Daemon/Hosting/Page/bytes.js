@@ -2,12 +2,17 @@
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-// Characters that are invisible, look like a space, or reorder the text around them.
-const hidden = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
+// Characters that are invisible, or reorder the text around them.
+const hidden = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/u;
 const emoji = /[\p{Extended_Pictographic}\p{Emoji_Modifier}]/u;
 
-// A run of printable ASCII, a valid UTF-8 sequence (RFC 3629, section 4), or any other byte.
+// The scripts whose spelling needs the joiners U+200C and U+200D.
+const joiningScripts = 'Arab Syrc Nkoo Mong Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh Mymr Khmr'.split(' ');
+const joining = new RegExp(`[[\\p{L}\\p{M}]&&[${joiningScripts.map(name => `\\p{scx=${name}}`).join('')}]]`, 'v');
+
+// A flag with tags, a run of printable ASCII, a valid UTF-8 sequence (RFC 3629, section 4), or any other byte.
 const unit = new RegExp([
+  '\xf0\x9f\x8f\xb4(?:\xf3\xa0\x81[\xa1-\xba]){5}\xf3\xa0\x81\xbf',
   '[ -~]+', '[\xc2-\xdf][\x80-\xbf]', '(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]',
   '(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}', '[^]',
 ].join('|'), 'g');
@@ -47,11 +52,14 @@ const decode = (text, escape) =>
 
 export const fromUrl = text => decode(text, /%([0-9a-f]{2})/i);
 
-/** Within an emoji, U+200D joins two symbols, and U+FE0F selects the colour form of a symbol or of a keycap. */
-const isInEmoji = (texts, index) => {
-  const isEmoji = at => emoji.test(texts[at] ?? '');
-  if (texts[index] === '\ufe0f') return isEmoji(index - 1) || texts[index + 1] === '\u20e3';
-  return texts[index] === '\u200d' && isEmoji(index + 1) && isEmoji(index - (texts[index - 1] === '\ufe0f' ? 2 : 1));
+/** Whether a hidden character shapes the text before it, as in an emoji, a Persian word or a Japanese name. */
+const isSpelling = (texts, index) => {
+  const [before, text, after] = [-1, 0, 1].map(offset => texts[index + offset] ?? '');
+  if (/^[\ufe0e\ufe0f]$/.test(text)) return emoji.test(before) || after === '\u20e3';
+  if (/^\p{Variation_Selector}$/u.test(text)) return /[\p{sc=Han}\p{sc=Mong}]/u.test(before) && !hidden.test(before);
+  if (text !== '\u200c' && text !== '\u200d') return /^\p{RGI_Emoji_Tag_Sequence}$/v.test(text);
+  const joined = before === '\ufe0f' ? texts[index - 2] ?? '' : before;
+  return joining.test(before) || (text === '\u200d' && emoji.test(joined) && emoji.test(after));
 };
 
 /**
@@ -64,7 +72,7 @@ export const runsOf = (bytes, kept = '') => {
   const texts = parts.map(part => part < '\x80' ? part : part.length > 1 ? decodeURIComponent(toUrl(part)) : null);
   for (const [index, part] of parts.entries()) {
     const text = texts[index];
-    const escaped = text === null || (hidden.test(text) && !kept.includes(text) && !isInEmoji(texts, index));
+    const escaped = text === null || (hidden.test(text) && !kept.includes(text) && !isSpelling(texts, index));
     if (runs.at(-1)?.escaped !== escaped) runs.push({ escaped, text: '' });
     runs.at(-1).text += escaped ? part.replace(/[^]/g, byte => `\\x${hexOf(byte)}`) : text;
   }

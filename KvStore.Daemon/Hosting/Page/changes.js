@@ -1,11 +1,11 @@
 // The dialog with the recent changes of a folder, and with the plan of an undo. The node makes the plan.
-import { ApiError, commands, otherChanges, plan, sentence } from './api.js';
-import { renderDiff } from './diff.js';
+import { ApiError, commands, describeFailedWrite, forgetWrite, otherChanges, plan, sentence } from './api.js';
+import { describeExpiry, renderValues } from './diff.js';
 import { $, make, show } from './dom.js';
 import { count, moment } from './format.js';
-import { unlessSecret } from './secrets.js';
+import { showAffectedServices } from './services.js';
 import { mayWriteIn, session } from './session.js';
-import { writePlan } from './undo.js';
+import { progressOf, writePlan } from './undo.js';
 import { visible, visibleText } from './viewer.js';
 
 const shownRows = 50;
@@ -17,8 +17,9 @@ const groupGapMs = 1000;
 
 let working = null;
 
-/** The plan on the screen. */
+/** The plan on the screen, and how far it is written. */
 let planned = null;
+let progress = null;
 
 const keysText = number => `${count(number)} ${number === 1 ? 'key' : 'keys'}`;
 
@@ -29,6 +30,7 @@ const reset = status => {
   working = new AbortController();
   show($('folder-status'), status);
   for (const id of ['folder-problem', 'folder-rows']) show($(id));
+  showAffectedServices($('folder-services'), 'This', []);
   $('confirm-rollback').hidden = true;
   return working.signal;
 };
@@ -40,7 +42,7 @@ const reporting = async (signal, work) => {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
     show($('folder-status'));
-    show($('folder-problem'), error.message);
+    show($('folder-problem'), ...visibleText(error.message));
   }
 };
 
@@ -48,10 +50,17 @@ const tag = text => make('small', { class: 'tag' }, text);
 
 const skippedRow = (...reason) => make('li', {}, tag('skip'), make('span', { class: 'what' }, ...reason));
 
-const stepRow = ({ action, key, value, current, authors, note }, index) => {
+const stepRow = (step, index) => {
+  const { action, key, value, current, authors, note } = step;
+  const bytes = step.current_bytes ?? current?.length;
+  const before = action === 'add' ? null : { value: current, bytes, expiresAt: step.current_expires_at };
+  const after = action === 'delete' ? null : { value, bytes: value.length, expiresAt: step.expires_at };
   const about = [`changed by ${authors.join(', ')}`, note].filter(Boolean).join('; ');
-  const details = make('details', { class: 'what' }, make('summary', {}, data(key), ' ', make('small', { class: 'faint' }, ...visibleText(about))));
-  const fill = () => details.append(...unlessSecret(key, () => renderDiff(current ?? '', value ?? '')));
+  const effect = after ? describeExpiry(before, after) : 'The key will be deleted.';
+  const details = make('details', { class: 'what' }, make(
+    'summary', {}, data(key), ' ', make('small', { class: 'faint' }, ...visibleText(about)),
+    effect && make('p', {}, effect)));
+  const fill = () => details.append(...renderValues(key, before, after));
   if (index < openDiffs) fill();
   else details.addEventListener('toggle', fill, { once: true });
   details.open = index < openDiffs;
@@ -67,9 +76,13 @@ const showPlan = (title, parameters) => {
   const signal = reset('Planning ...');
   return reporting(signal, async () => {
     planned = await plan(parameters, signal);
+    progress = progressOf(planned);
+    forgetWrite();
     const [steps, skipped] = [planned.batches.flat(), planned.skipped_keys];
     const counted = action => count(steps.filter(step => step.action === action).length);
-    show($('folder-status'), `${title} Keys to add: ${counted('add')}, to replace: ${counted('replace')}, `
+    const reach = steps.length === 0 ? 'There is nothing that this could change.'
+      : skipped.length > 0 ? 'This is incomplete, because the skipped keys stay as they are.' : title;
+    show($('folder-status'), `${reach} Keys to add: ${counted('add')}, to replace: ${counted('replace')}, `
       + `to delete: ${counted('delete')}, skipped: ${count(skipped.length)}.`);
     show($('folder-problem'), ...visibleText(planned.warnings.map(sentence).join(' ')));
 
@@ -79,16 +92,34 @@ const showPlan = (title, parameters) => {
     $('folder-rows').replaceChildren(...rowsOf(skipped, ({ reason }) => skippedRow(...visibleText(reason))), ...rowsOf(steps, stepRow));
     show($('confirm-rollback'), `${parameters.to ? 'Roll back' : 'Undo'}${skipped.length > 0 ? ' the other keys' : ''}`);
     $('confirm-rollback').hidden = steps.length === 0;
+    showAffectedServices($('folder-services'), 'This', steps.map(step => step.key));
   });
+};
+
+const summaryOf = done => {
+  const deleted = done.filter(step => step.action === 'delete').length;
+  return Object.entries({ Restored: done.length - deleted, Deleted: deleted })
+    .filter(([, keys]) => keys > 0).map(([verb, keys]) => `${verb}: ${keysText(keys)}.`).join(' ');
 };
 
 const confirm = async () => {
   const signal = reset('Writing ...');
-  const { skipped_keys: skipped, batches } = planned;
-  const { done, left } = await writePlan(planned, signal, written =>
-    show($('folder-status'), `${count(written)} of ${keysText(batches.flat().length)} ... Close stops the rest.`));
+  const [{ skipped_keys: skipped, batches }, { done, left }] = [planned, progress];
+  const total = keysText(batches.flat().length);
+  const showProgress = advice => show($('folder-status'), `${count(done.length)} of ${total} ${advice}`);
+  try {
+    await writePlan(progress, signal, () => showProgress('... Close stops the rest.'));
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    if (signal.aborted) return;
+    showProgress('are known to be done.');
+    show($('folder-problem'), describeFailedWrite(error));
+    show($('confirm-rollback'), 'Try again');
+    $('confirm-rollback').hidden = false;
+    return;
+  }
   if (signal.aborted) return;
-  show($('folder-status'), `Restored: ${keysText(done)}.`);
+  show($('folder-status'), summaryOf(done) || 'Nothing was changed.');
   show($('folder-problem'), left.length + skipped.length > 0 ? 'These were not restored:' : '');
   $('folder-rows').replaceChildren(
     ...rowsOf(left, ({ key, reason }) => skippedRow(data(key), `: ${reason}`)),
@@ -165,4 +196,4 @@ export const undoLastChange = key => {
 
 $('confirm-rollback').addEventListener('click', confirm);
 $('close-changes').addEventListener('click', () => $('folder-changes').close());
-$('folder-changes').addEventListener('close', () => working?.abort());
+$('folder-changes').addEventListener('close', () => $('folder-changes').open || working?.abort());

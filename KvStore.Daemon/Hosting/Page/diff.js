@@ -1,8 +1,10 @@
-// Shows the lines in which two values differ.
-import { toText } from './bytes.js';
+// Shows how two records of a key differ: in the lines of their values, and in their expiry.
+import { listedBytes } from './api.js';
+import { fromText, toText } from './bytes.js';
 import { make } from './dom.js';
-import { size } from './format.js';
-import { visible } from './viewer.js';
+import { expiry, size } from './format.js';
+import { unlessSecret } from './secrets.js';
+import { indent, isDocument, render, visible } from './viewer.js';
 
 // Beyond so many pairs of lines, the differing parts appear as two blocks.
 const pairLimit = 1_000_000;
@@ -35,12 +37,19 @@ const compare = (old, fresh) => {
 
 const note = text => make('p', { class: 'faint' }, text);
 
-export const renderDiff = (old, fresh) => {
-  if (old === fresh) return [note('The value is the same.')];
+/** JSON on one line would differ as a whole. If only its white space has changed, indents would hide that. */
+const comparable = (...values) => {
+  const areDocuments = values.every(bytes => bytes === '' || isDocument(bytes, listedBytes));
+  if (!areDocuments || !values.some(bytes => linesOf(bytes).length === 1)) return values;
+  const [old, fresh] = values.map(bytes => bytes && fromText(indent(bytes).join('')));
+  return old === fresh ? values : [old, fresh];
+};
+
+const renderDiff = (old, fresh) => {
   if ([old, fresh].some(bytes => toText(bytes) === null || bytes.includes('\0'))) {
     return [note(`A binary value: ${size(old.length)} before, ${size(fresh.length)} after.`)];
   }
-  const lines = compare(linesOf(old), linesOf(fresh));
+  const lines = compare(...comparable(old, fresh).map(linesOf));
   const isNear = index => lines.slice(Math.max(0, index - contextLines), index + contextLines + 1).some(([sign]) => sign !== ' ');
   const shown = lines.flatMap((line, index) => isNear(index) ? [line] : index > 0 && isNear(index - 1) ? [[' ', null]] : []);
   const rows = shown.slice(0, lineLimit).map(([sign, line]) =>
@@ -51,4 +60,28 @@ export const renderDiff = (old, fresh) => {
     ...shown.length > lineLimit ? [note(`These are the first ${lineLimit} lines.`)] : [],
     ...endsDiffer ? [note(fresh.endsWith('\n') ? 'A final line feed is added.' : 'The final line feed is removed.')] : [],
   ];
+};
+
+const describe = ({ bytes }) => bytes === 0 ? 'an empty value' : bytes ? `a value of ${size(bytes)}` : 'a large value';
+
+/**
+ * The nodes that show the step from one value to another. Each is null for an absent key, and otherwise has its size
+ * in `bytes`, and its `value` if that is known.
+ */
+export const renderValues = (key, before, after) => {
+  const [old, fresh] = [before, after].map(side => side ? side.value : '');
+  if (before && after && old !== null && old === fresh) return [note('The value is the same.')];
+  if (old !== fresh && [old, fresh].every(value => value !== null && value.length <= listedBytes)) {
+    return unlessSecret(key, [old, fresh], () => renderDiff(old, fresh));
+  }
+  const [from, to] = [before, after].map(side => side ? describe(side) : 'no record');
+  const isShown = fresh && fresh.length <= listedBytes;
+  return [note(`Before: ${from}. After: ${to}.`), ...isShown ? unlessSecret(key, [fresh], () => render(fresh)) : []];
+};
+
+/** Says when the record `after` a step expires, unless neither it nor the one `before` does. */
+export const describeExpiry = (before, after) => {
+  if (!after || !(after.expiresAt || before?.expiresAt)) return '';
+  const [old, fresh] = [before, after].map(side => side?.expiresAt ? Date.parse(side.expiresAt) : null);
+  return `Expiry: ${expiry(fresh)}${!before ? '' : old === fresh ? ', as before' : `, instead of ${expiry(old)}`}.`;
 };

@@ -20,3 +20,10 @@ export const clock = time => new Date(time).toLocaleTimeString('en-GB');
 export const moment = time => new Date(time).toLocaleString('sv');
 
 export const shortMoment = time => new Date(time).toDateString() === new Date().toDateString() ? clock(time) : moment(time).slice(0, -3);
+
+/** The time is null for a record that does not expire. */
+export const expiry = time => {
+  if (!time) return 'never';
+  const seconds = Math.ceil((new Date(time) - Date.now()) / 1000);
+  return `${moment(time)} (${seconds > 0 ? `in ${duration(seconds * 1e6)}` : 'passed'})`;
+};

@@ -2,8 +2,8 @@
 import { fromEscaped, toEscaped } from './bytes.js';
 import { showChanges } from './changes.js';
 import { $, make, show } from './dom.js';
-import { createKey } from './editor.js';
-import { focusEntry, showListing } from './listing.js';
+import { createKey, resumeEdit, suspendEdit } from './editor.js';
+import { focusEntry, focusListing, showListing } from './listing.js';
 import { showRecord } from './record.js';
 import { folderOf, linkTo } from './route.js';
 import { showServices } from './services.js';
@@ -32,8 +32,25 @@ const startOf = ({ key }) => {
   return prefixes.length === 1 ? prefixes[0] : '';
 };
 
+/** What a dialog shows was read with a token that may have ended. */
+const closeDialogs = () => {
+  suspendEdit();
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  for (const id of ['folder-rows', 'restoration-diff', 'sizes-folders', 'sizes-keys']) show($(id));
+};
+
+/** The element that had the focus may have gone with its key or its dialog. */
+const keepFocus = () => {
+  const { activeElement: focused, body } = document;
+  if ($('keys').hidden || document.querySelector('dialog[open]')) return;
+  if (focused !== body && focused.checkVisibility()) return;
+  if ($('record').checkVisibility()) $('record-key').focus();
+  else focusListing();
+};
+
 /** The route is null while another view is open. */
 export const showKeys = (route, isLive) => {
+  const closesKey = route?.key === null && $('panes').classList.contains('selected');
   if (route) {
     const before = prefix;
     prefix = route.prefix ?? startOf(route);
@@ -43,7 +60,9 @@ export const showKeys = (route, isLive) => {
     $('count').hidden = $('recent').hidden = !allows(prefix);
     $('panes').classList.toggle('selected', route.key !== null);
   }
-  if (!route) for (const id of ['sizes', 'folder-changes']) $(id).close();
+  if (route) resumeEdit();
+  else closeDialogs();
+  if (closesKey) keepFocus();
   showListing(route && prefix, route?.key, isLive);
   showRecord(route?.key ?? null, isLive);
   showServices(route && prefix, route?.key ?? null, isLive);
@@ -70,6 +89,8 @@ $('prefix').addEventListener('keydown', event => {
 $('count').addEventListener('click', () => showSizes(prefix));
 $('recent').addEventListener('click', () => showChanges(prefix));
 $('create').addEventListener('click', () => createKey(prefix, key => { location.hash = linkTo(startOf({ key }), key); }));
+
+document.addEventListener('close', keepFocus, { capture: true });
 
 addEventListener('keydown', event => {
   if ($('keys').hidden || event.altKey || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;

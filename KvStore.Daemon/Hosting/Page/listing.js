@@ -1,21 +1,27 @@
 // The keys and folders under the open prefix, its deleted keys, or the results of a search in it, a page at a time.
-import { ApiError, deleted, list, search } from './api.js';
+import { deleted, list, locate, search } from './api.js';
 import { fromEscaped } from './bytes.js';
 import { $, make, show } from './dom.js';
 import { follow } from './follow.js';
-import { count, duration, moment, shortMoment } from './format.js';
+import { clock, count, duration, moment, shortMoment } from './format.js';
 import { folderOf, linkTo } from './route.js';
 import { allows, session } from './session.js';
 import { visible } from './viewer.js';
 
 const icons = { folder: 'M1.5 3h4.5l1.5 2h7v8.5h-13z', key: 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3' };
-const stateLevels = { live: 'healthy', stale: 'degraded', offline: 'critical' };
+const stateLevels = { live: 'healthy', stale: 'degraded', offline: 'critical', loading: 'unknown' };
 
 let prefix = null;
 let selected = null;
 
-/** The cursor of each page up to the open one. The first page has none. */
-let cursors = [];
+/** Where each page up to the open one begins, as `list` takes it. `for` is a key that the list has turned to. */
+let places = [];
+
+/** Whether the list has jumped over pages that it has not counted. */
+let hasJumped = false;
+
+/** A key that was opened, until the list has turned to its page. */
+let sought = null;
 
 /** The page on the screen, or null until the open one has arrived. */
 let page = null;
@@ -24,9 +30,13 @@ let typing = null;
 
 const showsDeleted = () => $('deleted').ariaPressed === 'true';
 
+const isSearching = () => showsDeleted() || $('search').value !== '';
+
 const links = () => [...$('entries').querySelectorAll('a')];
 
 export const focusEntry = index => links().at(index)?.focus();
+
+export const focusListing = () => (links().find(link => link.tabIndex === 0) ?? $('prefix')).focus();
 
 /** The tag names the time that is left, because the time of day beside it is that of the last change. */
 const drawExpiry = tag => {
@@ -83,51 +93,61 @@ const draw = fresh => {
   page = fresh;
   markSelection();
   const { length } = page.entries;
-  const isPaged = cursors.length > 1 || Boolean(page.next);
+  const isPaged = places.length > 1 || Boolean(page.next);
   show($('empty'), length > 0 ? '' : page.note ?? (isPaged ? 'No keys on this page.' : prefix ? 'No key has this prefix.' : 'There are no keys yet.'));
-  show($('position'), isPaged ? `Page ${count(cursors.length)}` : length === 1 ? '1 entry' : `${length} entries`);
+  const number = hasJumped ? 'A later page' : `Page ${count(places.length)}`;
+  show($('position'), isPaged ? number : length === 1 ? '1 entry' : `${length} entries`);
   $('previous').hidden = $('next').hidden = !isPaged;
-  $('previous').disabled = cursors.length === 1;
+  $('previous').disabled = places.length === 1;
   $('next').disabled = !page.next;
 };
 
-const report = (state, problem) => {
+const report = (state, problem, age = '') => {
   // The rows of the previous prefix must not pass for those of this one.
-  if (!page) draw({ entries: [], note: '' });
-  show($('live'), state);
+  if (!page && state !== 'loading') draw({ entries: [], note: '' });
+  $('entries').ariaBusy = state === 'loading';
+  $('entries').classList.toggle('stale', problem !== '');
+
+  // A search is repeated only now and then, because it may read millions of keys.
+  show($('live'), state === 'live' && isSearching() ? `as of ${clock(Date.now())}` : state);
   $('live').className = stateLevels[state] ?? '';
-  show($('listing-problem'), problem);
+  show($('listing-problem'), problem + age);
 };
 
-/** These results are not live, because each change would repeat the whole search. */
-const find = async signal => {
-  const text = $('search').value;
-  show($('live'), 'searching');
-  $('live').className = 'unknown';
-  try {
-    const found = await (showsDeleted() ? deleted(prefix, cursors.at(-1), signal) : search(prefix, fromEscaped(text), cursors.at(-1), signal));
-    const entries = !showsDeleted() ? found.entries
-      : found.entries.filter(({ key }) => key.slice(prefix.length).toLowerCase().includes(fromEscaped(text).toLowerCase()))
-        .sort((a, b) => b.time.localeCompare(a.time));
-    draw({ ...found, entries, note: found.next ? 'Nothing so far. Next continues the search.' : 'No such key was found.' });
-    report('', '');
-  } catch (error) {
-    if (signal.aborted) return;
-    if (!(error instanceof ApiError)) throw error;
-    report('', error.message);
-  }
+/** Returns the read of one page of a search, or of the deleted keys. */
+const finderOf = (open, text, place) => async options => {
+  const isDeleted = showsDeleted();
+  const found = await (isDeleted ? deleted(open, place, options) : search(open, text, place, options));
+  const entries = !isDeleted ? found.entries
+    : found.entries.filter(({ key }) => key.slice(open.length).toLowerCase().includes(text.toLowerCase()))
+      .sort((a, b) => b.time.localeCompare(a.time));
+  const note = found.next ? 'Nothing so far. Next continues the search.' : 'No such key was found.';
+  return { ...found, entries, note };
+};
+
+/** Brings the row of the sought key into view, on whichever page it is. */
+const seek = async () => {
+  const [key, { entries, next }, { signal }] = [sought, page, following];
+  sought = null;
+  if (!key?.startsWith(prefix) || key.includes('/', prefix.length) || isSearching()) return;
+  $('entries').querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest' });
+  const isElsewhere = (places.length > 1 && key < entries[0]?.key) || (next && key > entries.at(-1)?.key);
+  if (!isElsewhere || key === places.at(-1).for) return;
+  const found = await locate(prefix, key, signal).catch(() => undefined);
+  if (found === undefined || key !== selected) return;
+  [hasJumped, sought] = [found === null, key];
+  const reached = found ?? [{}, { start: key }];
+  turnTo(reached.with(-1, { ...reached.at(-1), for: key }));
 };
 
 const startFollowing = () => {
   following?.abort();
   following = new AbortController();
-  if (allows(prefix) && (showsDeleted() || $('search').value !== '')) {
-    find(following.signal);
-    return;
-  }
   if (allows(prefix)) {
-    const [open, cursor] = [prefix, cursors.at(-1)];
-    follow(options => list(open, cursor, options), draw, report, following.signal);
+    const [open, { cursor, start }] = [prefix, places.at(-1)];
+    const read = isSearching() ? finderOf(open, fromEscaped($('search').value), { cursor })
+      : options => list(open, { cursor, start }, options);
+    follow(read, fresh => (draw(fresh), seek()), report, following.signal);
     return;
   }
 
@@ -139,35 +159,38 @@ const startFollowing = () => {
 
 /** The prefix is null while another view is open. */
 export const showListing = (open, key, isLive) => {
+  if (key !== selected) sought = key;
   selected = key;
   if (open !== prefix || !isLive) {
     following?.abort();
     following = null;
   }
-  if (open !== prefix) [prefix, cursors, page] = [open, [null], null];
+  if (open !== prefix) [prefix, places, page, hasJumped] = [open, [{}], null, false];
   if (prefix === null) [$('search').value, $('deleted').ariaPressed] = ['', false];
   if (prefix === null) return show($('entries'));
   markSelection();
   if (isLive && !following) startFollowing();
+  else if (isLive && page) seek();
 };
 
 const turnTo = next => {
   clearTimeout(typing);
-  [cursors, page] = [next, null];
+  [places, page] = [next, null];
+  hasJumped &&= next.length > 1;
   startFollowing();
 };
 
 setInterval(() => $('entries').querySelectorAll('[data-expires-at]').forEach(drawExpiry), 1000);
 $('search').addEventListener('input', () => {
   clearTimeout(typing);
-  typing = setTimeout(() => prefix !== null && turnTo([null]), 300);
+  typing = setTimeout(() => prefix !== null && turnTo([{}]), 300);
 });
 $('deleted').addEventListener('click', () => {
   $('deleted').ariaPressed = !showsDeleted();
-  turnTo([null]);
+  turnTo([{}]);
 });
-$('next').addEventListener('click', () => page?.next && turnTo([...cursors, page.next]));
-$('previous').addEventListener('click', () => cursors.length > 1 && turnTo(cursors.slice(0, -1)));
+$('next').addEventListener('click', () => page?.next && turnTo([...places, { cursor: page.next }]));
+$('previous').addEventListener('click', () => places.length > 1 && turnTo(places.slice(0, -1)));
 $('entries').addEventListener('focusin', markSelection);
 $('entries').addEventListener('keydown', event => {
   const all = links();

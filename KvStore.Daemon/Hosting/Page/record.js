@@ -1,15 +1,15 @@
 // The open key: its value, its metadata, and the buttons that change it.
-import { describeFailedWrite, get, leases, remove } from './api.js';
+import { get, leases, remove } from './api.js';
 import { fromField, toArray, toText } from './bytes.js';
+import { askToConfirm } from './dialogs.js';
 import { $, make, show } from './dom.js';
 import { editKey } from './editor.js';
 import { follow } from './follow.js';
 import { count, duration, moment, size } from './format.js';
 import { showHistory } from './history.js';
 import { folderOf } from './route.js';
-import { maskAgain, unlessSecret } from './secrets.js';
+import { isMasked, maskAgain, unlessSecret } from './secrets.js';
 import { allows, mayWrite, session } from './session.js';
-import { lossOf } from './undo.js';
 import { narrowScreen, render, viewNames, viewsOf, visible } from './viewer.js';
 
 let key = null;
@@ -20,16 +20,21 @@ let lease = null;
 let chosenView = null;
 let following = null;
 
+/** The revision whose history is being followed. */
+let historyTag = null;
+
 const data = (...nodes) => make('span', { class: 'data' }, ...nodes);
 
 const leaseFacts = () => {
   if (!record.lease) return [];
   if (lease?.lease !== record.lease) return [['Lease', data(record.lease)]];
   const name = fromField(lease.key);
+  const holder = lease.value && fromField(lease.value);
   return [
     ['Lease', data(record.lease), ` (time to live ${duration(lease.ttl_ms * 1000)})`],
     ...name === key ? [] : [['Lease name', data(...visible(name))]],
-    ...lease.value ? [['Holder', data(...visible(fromField(lease.value)))], ['Fencing token', data(lease.fence)]] : [],
+    ...lease.value && !isMasked(name, [holder]) ? [['Holder', data(...visible(holder))]] : [],
+    ...lease.value ? [['Fencing token', data(lease.fence)]] : [],
   ];
 };
 
@@ -70,13 +75,14 @@ const drawValue = () => {
     button.disabled = !views.includes(button.value);
     button.ariaPressed = button.value === view;
   }
-  show($('value'), ...unlessSecret(key, () => render(record.value, viewOf(record.value))));
+  show($('value'), ...unlessSecret(key, [record.value], () => render(record.value, viewOf(record.value))));
 };
 
 const draw = fresh => {
   // The holder and the fencing token of a lock change with its record.
   const needsLease = fresh.lease && (fresh.lease !== record?.lease || (lease && fromField(lease.key) === key));
-  if (fresh.tag !== record?.tag) showHistory(fresh);
+  if (fresh.tag !== historyTag) showHistory(fresh);
+  historyTag = fresh.tag;
   record = fresh;
   const exists = record.value !== null;
   $('absent').hidden = exists;
@@ -88,26 +94,32 @@ const draw = fresh => {
   if (needsLease) findLease(record.lease, following.signal);
 };
 
+const report = (state, problem, age = '') => {
+  $('present').ariaBusy = state === 'loading';
+  for (const id of ['present', 'absent']) $(id).classList.toggle('stale', problem !== '');
+  show($('record-problem'), problem + age);
+};
+
 /** The key is null if none is open. */
 export const showRecord = (open, isLive) => {
   if (open !== key || !isLive) {
     following?.abort();
-    following = null;
+    following = historyTag = null;
+    showHistory(null);
   }
   if (open !== key) {
     [key, record, lease, chosenView] = [open, null, null, null];
     maskAgain();
-    showHistory(null);
     show($('record-key'), ...visible(key ?? ''));
-    for (const id of ['record-problem', 'facts', 'value']) show($(id));
-    for (const id of ['absent', 'present', 'actions']) $(id).hidden = true;
+    for (const id of ['record-problem', 'facts', 'value', 'recorded']) show($(id));
+    for (const id of ['absent', 'present', 'actions', 'history']) $(id).hidden = true;
 
     // On a narrow screen the record replaces the listing, which had the focus.
     if (key !== null && !$('listing').checkVisibility()) $('record-key').focus();
   }
   if (key === null || !isLive || following) return;
   following = new AbortController();
-  follow(options => get(open, options), draw, (_, problem) => show($('record-problem'), problem), following.signal);
+  follow(options => get(open, options), draw, report, following.signal);
 };
 
 for (const [view, name] of Object.entries(viewNames)) {
@@ -127,28 +139,10 @@ $('download').addEventListener('click', () => {
 
 $('edit').addEventListener('click', () => editKey(record));
 
-/** The revision that the user saw when the dialog opened. */
-let toDelete = null;
-
 $('delete').addEventListener('click', () => {
-  toDelete = record;
+  const seen = record;
   show($('deletion-key'), ...visible(key));
-  show($('deletion-problem'), record.lease ? 'The record has a lease. If it is a lock, its holder loses it.' : lossOf(record));
-  $('confirm-deletion').disabled = false;
-  $('deletion').showModal();
+  askToConfirm('deletion', seen, 'deleted', () => remove(seen));
 });
 
 $('keep').addEventListener('click', () => $('deletion').close());
-
-$('confirm-deletion').addEventListener('click', async () => {
-  $('confirm-deletion').disabled = true;
-  try {
-    await remove(toDelete);
-    $('deletion').close();
-    $('record-key').focus();
-  } catch (error) {
-    const isConflict = error.status === 412;
-    show($('deletion-problem'), isConflict ? 'The key has changed meanwhile, so nothing was deleted. Cancel to see it.' : describeFailedWrite(error));
-    $('confirm-deletion').disabled = isConflict;
-  }
-});

@@ -1,7 +1,7 @@
 // The services that watch the open key or folder, and whether they run its values. Also the lines about services on
-// the status tab and in the editor.
+// the status tab and in the dialogs that write.
 import { ApiError, sentence, services } from './api.js';
-import { fromField } from './bytes.js';
+import { fromField, toEscaped } from './bytes.js';
 import { $, make, show } from './dom.js';
 import { pause } from './follow.js';
 import { count } from './format.js';
@@ -37,15 +37,23 @@ const isRunning = row => !['stopped', 'exited', 'silent'].includes(row.state);
 /** As a prefix, a key also matches the services of longer names. */
 const watches = (row, key) => row.watched.some(one => key.startsWith(fromField(one)));
 
-/** A crash loop leaves many equal rows. A unit with several programs names each. */
+/** What may tell two services of one name on one host apart, the most telling first. */
+const traits = [
+  row => `(${row.program})`,
+  row => `for ${row.watched.map(one => toEscaped(fromField(one))).join(', ')}`,
+  row => `as ${row.token ?? 'operator'}`,
+];
+
+/** A crash loop leaves many equal rows. */
 const groupsOf = rows => {
-  const programs = new Map(rows.map(row => [placeOf(row), row.program]));
-  const shared = new Set(rows.filter(row => row.program !== programs.get(placeOf(row))).map(placeOf));
   const groups = new Map();
-  for (const row of rows) {
-    const service = shared.has(placeOf(row)) ? `${row.service} (${row.program})` : row.service;
-    const id = JSON.stringify([service, row.host, row.state, row.detail]);
-    groups.set(id, { ...row, service, processes: (groups.get(id)?.processes ?? 0) + 1 });
+  for (const namesakes of Map.groupBy(rows, placeOf).values()) {
+    const telling = traits.filter(trait => new Set(namesakes.map(trait)).size > 1);
+    for (const row of namesakes) {
+      const service = [row.service, ...telling.map(trait => trait(row))].join(' ');
+      const id = JSON.stringify([service, row.host, row.state, row.detail]);
+      groups.set(id, { ...row, service, processes: (groups.get(id)?.processes ?? 0) + 1 });
+    }
   }
   return [...groups.values()]
     .sort((a, b) => states.indexOf(a.state) - states.indexOf(b.state) || b.unsaved - a.unsaved);
@@ -143,16 +151,21 @@ export const followServiceProblems = async signal => {
 
 let counting = null;
 
-/** Says in the editor how many services a save of the key would reach. */
-export const showAffectedServices = async key => {
+const commonPrefixOf = keys => keys.reduce((prefix, key) => {
+  while (!key.startsWith(prefix)) prefix = prefix.slice(0, -1);
+  return prefix;
+});
+
+/** Says in an element of a dialog how many services a write of some keys would reach. */
+export const showAffectedServices = async (element, subject, keys) => {
   counting?.abort();
   const { signal } = counting = new AbortController();
-  show($('editor-services'));
-  const answer = key && await services(key, signal).catch(() => null);
+  show(element);
+  const answer = keys.length > 0 && await services(commonPrefixOf(keys), signal).catch(() => null);
   if (!answer || signal.aborted) return;
-  const affected = answer.services.filter(row => isRunning(row) && watches(row, key)).length;
-  if (affected > 0) {
-    const noun = affected === 1 ? 'service' : 'services';
-    show($('editor-services'), `A save restarts or reloads ${count(affected)} ${noun}.`);
-  }
+  const reached = Map.groupBy(answer.services.filter(isRunning), row => JSON.stringify(row.watched)).values()
+    .filter(([{ watched }]) => watched.map(fromField).some(prefix => keys.some(key => key.startsWith(prefix))));
+  const affected = reached.reduce((sum, rows) => sum + rows.length, 0);
+  const noun = affected === 1 ? 'service' : 'services';
+  if (affected > 0) show(element, `${subject} restarts or reloads ${count(affected)} ${noun}.`);
 };

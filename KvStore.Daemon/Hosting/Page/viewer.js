@@ -1,5 +1,5 @@
 // Shows bytes as text, JSON or hex.
-import { fromText, hexOf, runsOf, toText } from './bytes.js';
+import { fromText, hexOf, runsOf, toText, toUrl } from './bytes.js';
 import { make } from './dom.js';
 import { size } from './format.js';
 
@@ -9,10 +9,17 @@ const hexLimit = 16 * 1024;
 const elementLimit = 4000;
 const depthLimit = 20;
 
+const oddSpace = /((?! )\p{Zs})/u;
+
 /** Nodes in which hidden characters and invalid UTF-8 are marked escapes. `kept` is as in `runsOf`. */
 export const visible = (bytes, kept) => {
-  const runs = runsOf(bytes, kept);
-  const nodes = runs.slice(0, elementLimit).map(({ escaped, text }) => escaped ? make('mark', {}, text) : text);
+  const runs = runsOf(bytes, kept).flatMap(run =>
+    run.text.split(oddSpace).map((text, index) => ({ ...run, text, isSpace: index % 2 })).filter(part => part.text));
+
+  // Two names that differ only in the kind of a space must not look alike.
+  const nodeOf = ({ escaped, isSpace, text }) => escaped ? make('mark', {}, text)
+    : isSpace ? make('u', { title: toUrl(fromText(text)).replaceAll('%', '\\x').toLowerCase() }, text) : text;
+  const nodes = runs.slice(0, elementLimit).map(nodeOf);
   return runs.length > elementLimit ? [...nodes, runs.slice(elementLimit).map(run => run.text).join('')] : nodes;
 };
 
@@ -31,23 +38,29 @@ export const isJson = (bytes, limit = textLimit) => {
   }
 };
 
-/** Indents the tokens as they are. Parsing them would round large numbers, and drop repeated names. */
-const indented = bytes => {
+/** Whether a value is a JSON object or array. A number or a quoted word is rarely meant as JSON. */
+export const isDocument = (bytes, limit) => /^\s*[{[]/.test(bytes) && isJson(bytes, limit);
+
+/** The tokens of JSON, with line breaks and indents. Parsing would round large numbers, and drop repeated names. */
+export const indent = bytes => {
   const tokens = toText(bytes).match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g);
   let depth = 0;
   const newLine = () => `\n${'  '.repeat(Math.min(depth, depthLimit))}`;
-  const parts = tokens.map((token, index) => {
+  return tokens.map(token => {
     if (token === '{' || token === '[') return depth++, token + newLine();
     if (token === '}' || token === ']') return depth--, newLine() + token;
     if (token === ',') return token + newLine();
     if (token === ':') return ': ';
-    if ('{['.includes(token[0])) return token[0] + token.at(-1);
-    if (tokens.length > 2 * elementLimit) return token;
-    const kind = token[0] !== '"' ? 'literal' : tokens[index + 1] === ':' ? 'name' : 'string';
-    return make('span', { class: `json-${kind}` }, ...visible(fromText(token)));
+    return '{['.includes(token[0]) ? token[0] + token.at(-1) : token;
   });
-  return tokens.length > 2 * elementLimit ? visible(fromText(parts.join('')), '\n') : parts;
 };
+
+const coloured = parts => parts.length > 2 * elementLimit ? visible(fromText(parts.join('')), '\n')
+  : parts.map((part, index) => {
+    if (/^[{[,:\n]/.test(part)) return part;
+    const kind = part[0] !== '"' ? 'literal' : parts[index + 1] === ': ' ? 'name' : 'string';
+    return make('span', { class: `json-${kind}` }, ...visible(fromText(part)));
+  });
 
 /** While this matches, a hex dump has half as many columns. */
 export const narrowScreen = matchMedia('(max-width: 1100px)');
@@ -69,7 +82,8 @@ export const viewsOf = bytes => {
 export const render = (bytes, view = viewsOf(bytes)[0]) => {
   if (bytes === '') return [make('p', { class: 'faint' }, 'The value is empty.')];
   const head = view === 'hex' ? bytes.slice(0, hexLimit) : headOf(bytes, textLimit);
-  const content = view === 'hex' ? [dumpOf(head)] : view === 'json' ? indented(head) : visible(head, '\n\t');
+  const content = view === 'hex' ? [dumpOf(head)]
+    : view === 'json' ? coloured(indent(head)) : visible(head, '\n\t');
   const note = head.length < bytes.length ? [make('p', { class: 'faint' }, `These are the first ${size(head.length)} of ${size(bytes.length)}.`)] : [];
   return [...note, make('pre', { class: view }, ...content)];
 };

@@ -330,7 +330,7 @@ public sealed class KeyBrowserTests
         await tab.MentionsAsync("#folder-status", "to add: 1, to replace: 0, to delete: 1");
         await tab.ClickAsync("#confirm-rollback");
 
-        await tab.ShowsAsync("#folder-status", "Restored: 2 keys.");
+        await tab.ShowsAsync("#folder-status", "Restored: 1 key. Deleted: 1 key.");
         _cluster.OutputOf("scan", "pruned/", "--keys-only", "--quorum").ShouldBe("pruned/kept");
     }
 
