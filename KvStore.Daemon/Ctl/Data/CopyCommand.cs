@@ -45,7 +45,7 @@ internal sealed class CopyCommand : CtlCommand
         var to = PrefixOf(parse.GetRequiredValue(_to));
         List<ReadOnlyMemory<byte>> named = [.. parse.GetValue(_only)!.Distinct().Select(name => KeyOf(from, name))];
         var isPlan = parse.GetValue(_plan.Plan);
-        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(to), asks: !isPlan && !parse.GetValue(_plan.Yes));
+        if (!isPlan) Doubt.Refuse(KeyPrefix.EmptyPartOf(to), context);
 
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
@@ -61,7 +61,9 @@ internal sealed class CopyCommand : CtlCommand
         var replaces = !parse.GetValue(_ifAbsent);
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put, replaces)).OfType<WriteOperation>()];
         if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
-        return await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
+        var code = await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
+        Doubt.Refuse(KeyPrefix.EmptyPartOf(to), context);
+        return code;
     }
 
     private static byte[] PrefixOf(string word)

@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -24,11 +25,11 @@ internal sealed class SyncCommand : CtlCommand
     private readonly Option<bool> _trim = Symbols.Flag("--trim", "for a directory: remove the line break from each text file of one line");
     private readonly Option<bool> _check = Symbols.Flag("--check", "as --plan, but exit with 10 if anything differs");
     private readonly Option<string[]> _exclude =
-        Symbols.Repeated("--exclude", "PATTERN", "for a directory: neither store nor prune what matches, such as '*.swp' or /drafts/");
+        Symbols.Repeated("--exclude", "PATTERN", "neither store, compare nor prune what matches, such as /drafts/");
     private readonly Option<bool> _tracked =
         Symbols.Flag("--tracked", "for a directory in a git work tree: take only the files that git tracks");
     private readonly Option<bool> _strict = Symbols.Flag(
-        "--strict", "write nothing after a warning about SOURCE, such as broken JSON, a swap file or local secrets");
+        "--strict", "also refuse plain secrets and JSON with comments, and let --yes overrule no doubt about SOURCE");
     private readonly Option<string?> _message =
         Symbols.Text("--message", "TEXT", "a note for the history, such as a commit id");
     private readonly Option<bool> _undo = Symbols.Flag(
@@ -53,8 +54,9 @@ internal sealed class SyncCommand : CtlCommand
 
     public override string Details =>
         "It writes only what differs, and overwrites no key that changes meanwhile. "
-        + "Up to 1,000 changes are atomic if their keys share a {hash tag}. It skips .git, and never changes leased "
-        + "records, or a service's --rolling key. With --wait, the exit status is 0 only if the services that "
+        + "Up to 1,000 changes are atomic if their keys share a {hash tag}. It skips what git ignores, "
+        + "and never changes leased records, or a service's --rolling key. "
+        + "With --wait, the exit status is 0 only if the services that "
         + "watch the keys use the new values (see 'kvctl services'), and the keys still equal SOURCE. "
         + "Otherwise it is 10.";
 
@@ -86,11 +88,17 @@ internal sealed class SyncCommand : CtlCommand
         var wanted = await source.LoadAsync();
         if (!source.HasContent && prunes)
             throw new UsageException("the source is empty, so --prune would delete all keys: check its path, or use 'kvctl delete --prefix'");
-        await Confirmation.WarnAsync(context, KeyPrefix.GapOf(prefix), asks && !isPlan);
+        var checks = parse.GetValue(_check);
+        var needsEquality = !prunes && (checks || wait is not null);
 
         context.RetryBriefly();
         await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
-        var (plan, writes) = await CompareAsync(client, _plan.DetailOf(parse, context));
+        var (plan, writes, extra) = await CompareAsync(client, _plan.DetailOf(parse, context));
+        var doubt = KeyPrefix.EmptyPartOf(prefix) ?? source.DoubtOf(plan, extra)
+            ?? (needsEquality && !checks ? DoubtOfWait(extra) : null);
+        if (!isPlan) Doubt.Refuse(doubt, context);
+        if (!prunes && !needsEquality && extra.Count > 0)
+            context.Say($"kvctl: the source lacks {Named(extra)}. Only --prune deletes such keys");
         var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
         if (deploy is not null && writes.Count > 0) await deploy.PrepareAsync(plan, parse.GetValue(_undo));
         var run = new PlanRun(client, plan, prefix, context)
@@ -101,21 +109,34 @@ internal sealed class SyncCommand : CtlCommand
             Sequel = deploy is null ? null : deploy.FinishAsync,
         };
         var code = await run.RunAsync(writes);
-        return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
+        if (checks && (writes.Count > 0 || code != ExitCode.Done)) return ExitCode.Partial;
+        Doubt.Refuse(doubt, context);
+        return code;
 
         bool IsGiven(Option option) => parse.GetResult(option) is { Implicit: false };
 
         async Task<bool> EqualsSourceAsync() =>
-            await CompareAsync(client, PlanDetail.Counts) is ({ Counts.Skipped: 0 }, []);
+            await CompareAsync(client, PlanDetail.Counts) is ({ Counts.Skipped: 0 }, [], _);
 
-        async Task<(KeyPlan Plan, List<WriteOperation> Writes)> CompareAsync(KvClient client, PlanDetail detail)
+        async Task<(KeyPlan, List<WriteOperation>, List<byte[]> Extra)> CompareAsync(KvClient client, PlanDetail detail)
         {
             var plan = new KeyPlan(detail);
             await plan.ScanAsync(client, prefix, context);
             List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+            source.Exclude(plan);
             if (prunes) await source.ProtectAsync(plan);
+            var extra = plan.OtherKeys.Where(key => plan.Has(key)).ToList();
+            foreach (var key in needsEquality ? extra : [])
+                plan.Skip(key, $"the source lacks {Named([key])}: --prune deletes it, and --exclude accepts it");
             writes.AddRange(plan.End(prunes));
-            return (plan, writes);
+            return (plan, writes, extra);
         }
     }
+
+    private static Doubt? DoubtOfWait(List<byte[]> extra) => extra is [] ? null : new Doubt(
+        $"the source lacks {Named(extra)}, so --wait could not confirm that the services run the source",
+        "Delete such keys with --prune, or keep them with --exclude", "write the other keys, and exit with 10");
+
+    private static string Named(List<byte[]> keys) =>
+        $"'{KeyText.Display(keys[0])}'" + (keys.Count > 1 ? $" and {HumanText.Count(keys.Count - 1)} more" : "");
 }

@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -17,14 +18,16 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
 {
     private const int ShownDoubts = 20;
 
+    /// <summary>Each doubt, with the key that it concerns, if that is known.</summary>
+    private readonly List<(byte[]? Key, string Text)> _doubts = [];
+
     private FolderRecords? _folder;
-    private int _doubts;
 
     public required string? Format { get; init; }
 
     public required bool Trims { get; init; }
 
-    /// <summary>Whether a doubt about the source refuses it.</summary>
+    /// <summary>Whether it also refuses plain secrets, and doubtful files that are stored already.</summary>
     public required bool IsStrict { get; init; }
 
     public required bool TakesOnlyTracked { get; init; }
@@ -39,7 +42,6 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     {
         { Trims: true } => "--trim",
         { TakesOnlyTracked: true } => "--tracked",
-        { Patterns.Length: > 0 } => "--exclude",
         _ => null,
     };
 
@@ -51,20 +53,47 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
             throw new UsageException($"{option} is for a directory, but '{path}' is none");
         if (Patterns.Contains("")) throw new UsageException("--exclude is empty: give a pattern");
         var puts = await (isFolder ? LoadFolderAsync() : LoadFileAsync());
-        if (isFolder && _doubts > ShownDoubts) context.Say($"kvctl: further doubtful files: {_doubts - ShownDoubts}");
-        if (!IsStrict || _doubts == 0) return puts;
-        throw new KvException(KvError.BadFile, "--strict refuses a source with warnings, so nothing was written")
+        if (IsStrict && _doubts.Count > 0)
         {
-            Advice = "correct what they name, or leave out --strict",
-        };
+            Tell([.. _doubts.Select(doubt => doubt.Text)]);
+            throw new KvException(KvError.BadFile, "--strict refuses a source with doubts, so nothing was written")
+            {
+                Advice = "correct what they name, or leave out --strict",
+            };
+        }
+
+        if (_folder?.Ignored is [var first, ..] ignored)
+            context.Say($"kvctl: left out, because git ignores it: {Shown(first)}{AndMore(ignored.Count)}");
+        return isFolder ? puts : [.. puts.Where(put => !IsExcluded(put.Key.ToArray()))];
     }
 
-    /// <summary>Keeps the excluded keys out of a prune.</summary>
-    /// <exception cref="KvException">The prune would delete the keys of files that are not checked out.</exception>
+    /// <summary>Takes the excluded keys out of a plan, so that they are neither pruned nor extra.</summary>
+    public void Exclude(KeyPlan plan)
+    {
+        foreach (var key in plan.OtherKeys.Where(IsExcluded).ToList()) plan.Keep(key);
+    }
+
+    /// <summary>Names the doubtful files that a plan would write, and returns the doubt about the source.</summary>
+    /// <param name="extra">The stored keys that the source lacks.</param>
+    public Doubt? DoubtOf(KeyPlan plan, List<byte[]> extra)
+    {
+        var written = _doubts.Where(doubt => doubt.Key is null || plan.ConditionOf(doubt.Key) is not null).ToList();
+        Tell([.. written.Select(doubt => doubt.Text)]);
+        if (written.Count > 0)
+            return new Doubt("the source is doubtful", "Correct what is named above", "store it as it is");
+        if (_folder is not { Ignored: [_, ..] }) return null;
+        const string Add = "Run 'git add --force' for what belongs to the source";
+        if (!HasContent) return new Doubt("git ignores all files of the source", Add, "store none");
+        var ignored = _folder.Ignored.ToHashSet();
+        return extra.Select(NameOf).FirstOrDefault(ignored.Contains) is not { } name ? null : new Doubt(
+            $"git ignores {Shown(name)}, so sync leaves it out, but its key is stored",
+            $"{Add}, delete the key, or keep it with --exclude", "treat the file as absent");
+    }
+
+    /// <exception cref="KvException">A prune would delete the keys of files that are not checked out.</exception>
     public async Task ProtectAsync(KeyPlan plan)
     {
         if (_folder is null) return;
-        foreach (var key in plan.OtherKeys.Where(key => _folder.Excluded.Match(NameOf(key), isDirectory: false)).ToList()) plan.Keep(key);
         var names = plan.OtherKeys.Where(key => plan.Has(key)).Select(NameOf).ToList();
         foreach (var empty in _folder.EmptyFolders)
         {
@@ -82,6 +111,12 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
                 throw Incomplete(cause, name, "run 'git sparse-checkout disable', or use --exclude");
         }
     }
+
+    private static string AndMore(int count) => count > 1 ? $" and {HumanText.Count(count - 1)} more" : "";
+
+    private string Shown(string name) => $"'{KeyText.Display(Encoding.UTF8.GetBytes(Path.Join(path, name)))}'";
+
+    private bool IsExcluded(byte[] key) => new PathPatterns(Patterns).Match(NameOf(key), isDirectory: false);
 
     private string NameOf(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(prefix.Length));
 
@@ -115,11 +150,12 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
             Trims = Trims,
             Excluded = new PathPatterns(Patterns),
             Tracked = TakesOnlyTracked ? await TrackedAsync() : null,
-            Warn = Warn,
+            IsStrict = IsStrict,
+            OnDoubt = (key, doubt) => _doubts.Add((key, doubt)),
         };
         try
         {
-            var puts = _folder.Load().Puts;
+            var puts = (await _folder.LoadAsync()).Puts;
             HasContent = _folder.HasContent;
             return puts;
         }
@@ -136,7 +172,7 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         {
             var dialect = Format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
             var puts = await EnvironmentRecords.LoadAsync(
-                input, prefix, dialect, Warn, findsSecrets: !FileDoubts.IsTemplate(path), context.Interrupted);
+                input, prefix, dialect, Warn, IsStrict && !FileDoubts.IsTemplate(path), context.Interrupted);
             HasContent = puts.Count > 0;
             return [.. puts.Values];
         }
@@ -146,9 +182,12 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         }
     }
 
-    private void Warn(string doubt)
+    private void Warn(string doubt) => _doubts.Add((null, doubt));
+
+    private void Tell(List<string> doubts)
     {
-        _doubts++;
-        if (_folder is null || _doubts <= ShownDoubts) context.Say($"kvctl: {doubt}");
+        foreach (var doubt in _folder is null ? doubts : doubts.Take(ShownDoubts)) context.Warn(doubt);
+        if (_folder is not null && doubts.Count > ShownDoubts)
+            context.Warn($"further doubtful files: {doubts.Count - ShownDoubts}");
     }
 }

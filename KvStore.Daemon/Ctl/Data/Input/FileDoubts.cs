@@ -10,6 +10,7 @@ namespace KvStore.Daemon.Ctl.Data.Input;
 internal static class FileDoubts
 {
     private const string LeaveOut = "leave it out with --exclude or --tracked";
+    private const string Protect = $"encrypt it with age, or {LeaveOut}";
 
     /// <summary>How much of a file is searched for settings with secrets.</summary>
     private const int SearchedBytes = 1 << 20;
@@ -48,21 +49,26 @@ internal static class FileDoubts
     /// <param name="name">The relative path of the file.</param>
     /// <param name="trims">The value of --trim.</param>
     /// <returns>The end of a sentence about the file, which shows none of its content. Null without a doubt.</returns>
-    public static string? Of(string name, ReadOnlyMemory<byte> content, bool trims)
+    public static string? Of(string name, ReadOnlyMemory<byte> content, bool trims, Scrutiny scrutiny = Scrutiny.Strict)
     {
-        if (s_leftovers.Match(name, isDirectory: false)) return $"looks like an editor's leftover: {LeaveOut}";
+        var (mayBeStray, isStrict) = (scrutiny >= Scrutiny.Untracked, scrutiny == Scrutiny.Strict);
+        if (mayBeStray && s_leftovers.Match(name, isDirectory: false))
+            return $"looks like an editor's leftover: {LeaveOut}";
         if (HasConflict(content.Span)) return "has the markers of a merge conflict: resolve it";
         if (AgeFile.Of(content.Span) is { } age) return OfAge(name, age);
-        if (ForeignCiphertext.Of(content.Span) is { } foreign) return IsMeant(name, foreign) ? null : foreign.Doubt;
+        if (ForeignCiphertext.Of(content.Span) is { } foreign)
+            return IsMeant(name, foreign, isStrict) ? null : foreign.Doubt;
         if (content.Span.StartsWith("version https://git-lfs.github.com/spec/"u8))
             return "is a pointer of Git LFS, not the file itself: run 'git lfs pull'";
-        if (HasSecretName(name)) return $"looks like local secrets: encrypt it with age, or {LeaveOut}";
-        if (SecretKeys.HasPrivateKey(content.Span)) return $"contains a private key: encrypt it with age, or {LeaveOut}";
-        if (HasPassword(name, content.Span)) return $"looks like a plain secret: encrypt it with age, or {LeaveOut}";
+        if (mayBeStray && HasSecretName(name)) return $"looks like local secrets: {Protect}";
+        if (mayBeStray && SecretKeys.HasPrivateKey(content.Span)) return $"contains a private key: {Protect}";
+        if (isStrict && HasPassword(name, content.Span)) return $"looks like a plain secret: {Protect}";
         if (trims && content.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
             return "is UTF-16, and is not trimmed: save it as UTF-8";
         if (!name.EndsWith(".json", StringComparison.OrdinalIgnoreCase)) return null;
-        return JsonCheck.BrokenLineOf(content) is { } line ? $"is not JSON: correct the error in line {line}" : null;
+        return JsonCheck.BrokenLineOf(content, isLenient: !isStrict) is { } line
+            ? $"is not JSON: correct the error in line {line}"
+            : null;
     }
 
     /// <summary>As <see cref="Of"/>, for a variable of an environment file.</summary>
@@ -91,9 +97,9 @@ internal static class FileDoubts
     /// Whether the user seems to store this ciphertext on purpose. That of git-crypt comes from a locked clone by
     /// mistake, and a file that is named like a secret should use age.
     /// </summary>
-    private static bool IsMeant(string name, ForeignCiphertext ciphertext) =>
+    private static bool IsMeant(string name, ForeignCiphertext ciphertext, bool isStrict) =>
         ciphertext != ForeignCiphertext.GitCrypt && s_declaredCiphertext.Match(name, isDirectory: false)
-        && !SecretKeys.Matches(Encoding.UTF8.GetBytes(name));
+        && !(isStrict && SecretKeys.Matches(Encoding.UTF8.GetBytes(name)));
 
     private static bool HasSecretName(string name) =>
         s_secrets.Match(name, isDirectory: false) && !IsTemplate(name);

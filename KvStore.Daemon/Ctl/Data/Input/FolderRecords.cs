@@ -15,6 +15,7 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     private const string Skipped = ".git";
 
     private readonly WantedRecords _wanted = new();
+    private readonly GitRules _git = new(cancellation);
 
     /// <summary>The real paths of the directories that are being read, from the root on. Each ends with a slash.</summary>
     private readonly List<string> _open = [];
@@ -30,8 +31,14 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     /// <summary>With an index, the source has only the files that git tracks.</summary>
     public GitIndex? Tracked { get; init; }
 
-    /// <summary>Gets each doubt about a file that is stored anyway.</summary>
-    public required Action<string> Warn { get; init; }
+    /// <summary>Whether it also doubts what may well be meant, such as a password in clear text.</summary>
+    public bool IsStrict { get; init; }
+
+    /// <summary>Gets the key of each doubtful file, and a sentence about it.</summary>
+    public required Action<byte[], string> OnDoubt { get; init; }
+
+    /// <summary>The relative paths that it has skipped, because git ignores them.</summary>
+    public List<string> Ignored { get; } = [];
 
     /// <summary>The relative paths of the directories without any entry. Git leaves a submodule so until it is checked out.</summary>
     public List<string> EmptyFolders { get; } = [];
@@ -39,11 +46,11 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     /// <summary>Whether it has found a file other than those that only keep an empty directory in git.</summary>
     public bool HasContent { get; private set; }
 
-    /// <summary>It skips no file silently, because --prune would then delete its key.</summary>
+    /// <summary>It skips no file that it cannot read, because --prune would then delete its key.</summary>
     /// <exception cref="FormatException">It names the file that cannot be used.</exception>
-    public WantedRecords Load()
+    public async Task<WantedRecords> LoadAsync()
     {
-        Visit("");
+        await VisitAsync("");
         return _wanted;
     }
 
@@ -67,11 +74,10 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
     [LibraryImport("libc.so.6", EntryPoint = "realpath", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial nint RealPath(string path, Span<byte> resolved);
 
-    private void Visit(string name)
+    private async Task VisitAsync(string name)
     {
         cancellation.ThrowIfCancellationRequested();
         var path = Path.Join(directory, name);
-        if (name.Length > 0 && Excluded.Match(name, Directory.Exists(path))) return;
         try
         {
             var real = RealPathOf(path);
@@ -80,7 +86,10 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
                 throw new IOException($"it is a link to '{real}', outside the synchronised files. Replace it by a copy, or delete it");
             if (name.Length > 0 && !IsTaken(real))
                 throw new IOException($"it is a link to '{real}', which git does not track. Add that to git");
-            if (Directory.Exists(real)) AddDirectory(name, folder);
+            await _git.EnterAsync(Directory.Exists(real) ? real : Path.GetDirectoryName(real)!);
+            if (_git.Ignores(real))
+                throw new IOException($"it is a link to '{real}', which git ignores. Add that to git");
+            if (Directory.Exists(real)) await AddDirectoryAsync(name, folder);
             else AddFile(name, real);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -90,7 +99,7 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         }
     }
 
-    private void AddDirectory(string name, string real)
+    private async Task AddDirectoryAsync(string name, string real)
     {
         if (_open.Contains(real)) throw new IOException("it is a link to a directory that contains it. Delete it");
         _wanted.Charge(name.Length);
@@ -104,7 +113,14 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         var taken = entries.FindAll(entry => IsTaken(real + entry));
         if (taken.Count == 0 && entries.Count > 0 && Tracked?.Files.Contains(name) == true)
             throw new IOException("git omits this submodule's files. Run 'git submodule update --init --recursive'");
-        foreach (var entry in taken.Order(StringComparer.Ordinal)) Visit(Path.Join(name, entry));
+        foreach (var entry in taken.Order(StringComparer.Ordinal))
+        {
+            var below = Path.Join(name, entry);
+            if (Excluded.Match(below, Directory.Exists(real + entry))) continue;
+            if (_git.Ignores(real + entry)) Ignored.Add(below);
+            else await VisitAsync(below);
+        }
+
         _open.Remove(real);
     }
 
@@ -118,9 +134,10 @@ internal sealed partial class FolderRecords(string directory, byte[] prefix, Can
         if (key.Length > Limits.KeyBytes) throw new IOException($"its key would have more than {Limits.KeyBytes} bytes. Shorten its path");
         if (new FileInfo(real).Length > Limits.ValueBytes) throw new IOException($"a value has at most {Limits.ValueBytes >> 20} MiB. Move it away");
         ReadOnlyMemory<byte> value = InputFile.ReadBytes(real);
-        if (FileDoubts.Of(name, value, Trims) is { } doubt)
-            Warn($"'{KeyText.Display(Encoding.UTF8.GetBytes(Path.Join(directory, name)))}' {doubt}");
-        HasContent |= Path.GetFileName(name) is not (".gitkeep" or ".keep" or ".gitignore");
+        var scrutiny = IsStrict ? Scrutiny.Strict : _git.Tracks(real) ? Scrutiny.Tracked : Scrutiny.Untracked;
+        if ((FileDoubts.Of(name, value, Trims, scrutiny) ?? _git.DoubtOf(real)) is { } doubt)
+            OnDoubt(key, $"'{KeyText.Display(Encoding.UTF8.GetBytes(Path.Join(directory, name)))}' {doubt}");
+        HasContent |= !GitRules.IsPlaceholder(name);
         _wanted.Add(new WriteOperation(WriteKind.Put, key, Trims ? SingleLine.Trimmed(value) : value));
     }
 }

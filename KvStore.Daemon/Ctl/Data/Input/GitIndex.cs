@@ -18,18 +18,23 @@ internal sealed class GitIndex
     /// <exception cref="IOException">The directory is in no work tree, or git is missing or refuses it.</exception>
     public static async Task<GitIndex> ReadAsync(string directory, bool withSubmodules, CancellationToken cancellation)
     {
-        var git = PipedProgram.Find("git") ?? throw new IOException("git is not in PATH");
-        git = git with { Unset = s_hookVariables };
-
-        // The repository's configuration could name a program for the file system monitor.
-        string[] list = ["-c", "core.fsmonitor=false", "-C", directory, "ls-files", "-t", "-z"];
         var index = new GitIndex();
-        index.Add(await git.RunAsync(list, default, cancellation));
+        index.Add(await ListAsync(directory, ["-t"], cancellation));
 
         // This list alone would lack a submodule that is not checked out.
-        if (withSubmodules) index.Add(await git.RunAsync([.. list, "--recurse-submodules"], default, cancellation));
+        if (withSubmodules) index.Add(await ListAsync(directory, ["-t", "--recurse-submodules"], cancellation));
         return index;
     }
+
+    /// <summary>The untracked files that git ignores, or the others. A nested repository ends with a slash.</summary>
+    public static Task<string[]> UntrackedAsync(string directory, bool ignored, CancellationToken cancellation) =>
+        ListAsync(directory, ["-o", "--exclude-standard", .. ignored ? ["-i"] : (string[])[]], cancellation);
+
+    /// <summary>Whether git would ignore a new file of an arbitrary name in a directory.</summary>
+    public static async Task<bool> IgnoresAnyNameAsync(string directory, CancellationToken cancellation) =>
+        await Git().StreamAsync(
+            [.. OptionsFor(directory), "check-ignore", "-q", "--no-index", "0-any-name"], default,
+            output => output.CopyToAsync(Stream.Null, cancellation), _ => { }, cancellation) == 0;
 
     /// <summary>Whether git tracks this file, or a file below this directory.</summary>
     public bool Has(string path) => Files.Contains(path) || _folders.Contains(path);
@@ -38,9 +43,22 @@ internal sealed class GitIndex
     public bool LeavesOut(string path) =>
         _notCheckedOut.Contains(path) || (path.LastIndexOf('/') is > 0 and var end && LeavesOut(path[..end]));
 
-    private void Add(byte[] list)
+    private static PipedProgram Git() =>
+        (PipedProgram.Find("git") ?? throw new IOException("git is not in PATH")) with { Unset = s_hookVariables };
+
+    /// <summary>The repository's configuration could name a program for the file system monitor.</summary>
+    private static string[] OptionsFor(string directory) => ["-c", "core.fsmonitor=false", "-C", directory];
+
+    private static async Task<string[]> ListAsync(string directory, string[] options, CancellationToken cancellation)
     {
-        foreach (var entry in Encoding.UTF8.GetString(list).Split('\0', StringSplitOptions.RemoveEmptyEntries))
+        string[] arguments = [.. OptionsFor(directory), "ls-files", "-z", .. options];
+        var list = await Git().RunAsync(arguments, default, cancellation);
+        return Encoding.UTF8.GetString(list).Split('\0', StringSplitOptions.RemoveEmptyEntries);
+    }
+
+    private void Add(string[] entries)
+    {
+        foreach (var entry in entries)
         {
             var path = entry[2..];
             Files.Add(path);

@@ -16,9 +16,7 @@ internal sealed class SparseCheckouts(string source, CancellationToken cancellat
     /// <returns>Null unless a sparse checkout leaves the file out.</returns>
     public async Task<string?> CauseAsync(string folder, string name)
     {
-        var root = folder;
-        while (root is not null && !Path.Exists(Path.Join(root, ".git"))) root = Path.GetDirectoryName(root);
-        if (root is null) return null;
+        if (GitRules.WorkTreeOf(folder) is not { } root) return null;
         if (!_causes.TryGetValue(root, out var causeOf)) _causes[root] = causeOf = await ReadAsync(root);
         return causeOf(Path.Join(folder, name));
     }

@@ -145,18 +145,6 @@ internal sealed class SourceInputTests
         run.Error.ShouldContain(advice);
     }
 
-    [TestCase("sync DIR shop//", "has an empty part")]
-    [TestCase("copy shop/ {}/", "has an empty part")]
-    public async Task A_doubtful_prefix_needs_a_yes_on_a_terminal(string line, string warning)
-    {
-        Sh("echo 1 > k");
-        await using var node = ScriptedNode.Whole();
-        var words = line.Replace("DIR", _folder, StringComparison.Ordinal).Split(' ');
-        var run = await CtlRun.AnsweringAsync("no\n", [.. words, "--endpoints", node.Address], []);
-        (run.Code, node.Received.Count).ShouldBe((2, 0));
-        run.Error.ShouldContain(warning);
-    }
-
     [Test]
     public async Task Trim_changes_only_text_and_removes_its_byte_order_mark()
     {
@@ -176,7 +164,7 @@ internal sealed class SourceInputTests
     }
 
     [Test]
-    public async Task Excluded_files_are_neither_stored_nor_pruned_and_a_pointer_of_LFS_gets_a_warning()
+    public async Task Excluded_files_are_neither_stored_nor_pruned_and_a_pointer_of_LFS_is_named()
     {
         _scene.Put(_prefix + "drafts/theirs", "1");
         Sh("mkdir -p drafts a/drafts; touch drafts/x a/drafts/y a/.z.swp port port~; ln -s user@host.7 .#port");
@@ -189,21 +177,19 @@ internal sealed class SourceInputTests
     }
 
     [Test]
-    public async Task Doubtful_files_are_stored_with_a_warning_unless_strict_refuses_them()
+    public async Task Yes_stores_doubtful_files_unless_strict_refuses_them()
     {
         _scene.Put(_prefix + "old", "1");
         Sh(@"printf '{\n""a"": 1\n""b"": 2}' > limits.json; printf hunter2 > .env.local");
         Sh("touch .flags.yaml.swp port");
-        var refused = await SyncAsync("--strict", "--prune");
+        var refused = await SyncAsync("--strict", "--prune", "--yes");
         (refused.Code, refused.Out).ShouldBe((1, ""));
         refused.Error.ShouldMatch("(?s)local' .*secrets.*swp' .*leftover.*json' is not JSON.*line 3");
         refused.Error.ShouldNotContain("hunter2");
         (await StoredAsync()).ShouldBe(["old=1"]);
 
         (await SyncAsync("--strict", "--exclude", ".*", "--exclude", "*.json")).Code.ShouldBe(0);
-        var warned = await SyncAsync();
-        warned.Code.ShouldBe(0);
-        refused.Error.ShouldStartWith(warned.Error);
+        (await SyncAsync("--yes")).Code.ShouldBe(0);
         (await _scene.RunAsync("scan", _prefix, "--quorum", "--count")).Out.ShouldBe("5\n");
     }
 
@@ -212,7 +198,7 @@ internal sealed class SourceInputTests
     {
         Sh("for i in $(seq 25); do : > $i~; done");
         var lines = (await SyncAsync("--plan")).Error.TrimEnd().Split('\n');
-        (lines.Length, lines[^1]).ShouldBe((21, "kvctl: further doubtful files: 5"));
+        (lines.Length, lines[^2]).ShouldBe((22, "kvctl: further doubtful files: 5"));
     }
 
     [Test]
