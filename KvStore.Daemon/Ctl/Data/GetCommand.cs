@@ -3,6 +3,7 @@ using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -72,7 +73,7 @@ internal sealed class GetCommand : CtlCommand
 
             // Plain output names no node. An error that does asks for the names itself.
             using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
-            var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback);
+            var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback, keys.Length > 1);
             int? code = null;
             foreach (var some in Enumerable.Range(0, keys.Length).Chunk(AtOnce))
             {
@@ -163,7 +164,7 @@ internal sealed class GetCommand : CtlCommand
     }
 
     /// <param name="fallback">The value of --default, or null.</param>
-    private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback)
+    private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback, bool isList)
     {
         public int Print(byte[] key, in KeyAnswer answer, NodeNames names)
         {
@@ -182,9 +183,8 @@ internal sealed class GetCommand : CtlCommand
             if (hasValue)
             {
                 var value = result.Found ? result.Value.Span : fallback;
-                if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(value));
-                else context.Print(value);
-                if (!raw) context.Print("\n"u8);
+                if (raw) context.Print(value);
+                else ValueOutput.Print(value, isList, context);
             }
             else
             {

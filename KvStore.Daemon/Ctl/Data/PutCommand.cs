@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -11,9 +12,13 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`put KEY VALUE`: stores a value.</summary>
 internal sealed class PutCommand : CtlCommand
 {
+    private static readonly Doubt s_emptyInput = new(
+        "the VALUE - reads standard input, which is empty",
+        "Check the command that writes it, use --value=- for the text -", "store an empty value");
+
     private readonly Argument<string> _key = Symbols.Operand("KEY", "the key, 1 to 4096 bytes");
     private readonly Argument<string?> _value = Symbols.OptionalOperand(
-        "VALUE", "the value; - reads standard input and @FILE reads a file, unless -- comes between KEY and VALUE");
+        "VALUE", "the value; - reads standard input, and a leading @ is refused, unless -- comes after KEY");
     private readonly Option<string?> _literal = Symbols.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<TimeSpan?> _ttl = Symbols.Duration("--ttl", "time to live: the key expires after this duration");
@@ -36,6 +41,10 @@ internal sealed class PutCommand : CtlCommand
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(conditions);
     }
+
+    public override string Details =>
+        "A put replaces the key's expiry, too: without --ttl, the key never expires. "
+        + "To store a file, use 'kvctl put KEY - < FILE'.";
 
     public override bool KnowsTrace => true;
 
@@ -60,8 +69,6 @@ internal sealed class PutCommand : CtlCommand
         var key = _keyBase64.Key(parse, _key);
         var held = _mode.Held(parse, context, [key]);
         var value = await ValueAsync(parse, context);
-        if (value.Length is > RecordedChange.MaxValueBytes and <= Limits.ValueBytes && context.Streams.ErrorIsTerminal)
-            context.Say($"kvctl: no history keeps a value above {RecordedChange.MaxValueBytes >> 10} KiB, so only a backup can bring this one back");
         var run = new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held);
         if (value.Length <= Limits.ValueBytes) return await run.RunAsync([key], value);
         var tooLarge = new RequestError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
@@ -75,9 +82,11 @@ internal sealed class PutCommand : CtlCommand
         if (literal is not null) throw new UsageException("VALUE and --value cannot be used together");
 
         // In `put -- KEY -` the dashes protect the key, and scripts rely on `-` being standard input there. In `put KEY -- VALUE` they can only mean the value.
-        return IsBehindDashes(_value) && !IsBehindDashes(_key)
-            ? ValueSource.Literal(operand, base64)
-            : await ValueSource.ReadValueAsync(operand, base64, Limits.ValueBytes, context.Streams.OpenInput, context.Interrupted);
+        if (IsBehindDashes(_value) && !IsBehindDashes(_key)) return ValueSource.Literal(operand, base64);
+        var value = await ValueSource.ReadValueAsync(
+            operand, base64, Limits.ValueBytes, context.Streams.OpenInput, context.Interrupted);
+        if (operand == "-" && value is []) Doubt.Refuse(s_emptyInput, context);
+        return value;
 
         bool IsBehindDashes(Argument argument) => RawArguments.StoodBehindDashes(parse.GetResult(argument)!.Tokens[0].Value);
     }

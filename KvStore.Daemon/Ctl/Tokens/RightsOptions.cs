@@ -62,28 +62,19 @@ internal sealed class RightsOptions
             : result;
     }
 
-    /// <summary>Any bytes make a valid prefix, so a likely slip is only a warning.</summary>
-    public static void WarnOfNewPrefixes(CtlContext context, AccessToken token, AccessToken? before)
+    /// <summary>Checks each prefix that gives the token a new right.</summary>
+    /// <exception cref="UsageException">One of them is doubtful.</exception>
+    public static async Task CheckNewPrefixesAsync(
+        KvClient client, AccessToken token, AccessToken? before, CtlContext context)
     {
-        var known = before?.PrefixesFor(writes: false) ?? [];
-        foreach (var prefix in token.PrefixesFor(writes: false).Except(known, KeyComparer.Instance))
-            if (DoubtOf(prefix.ToArray()) is { } doubt) context.Say($"kvctl: {doubt}");
+        context.RetryBriefly();
+        var added = token.Prefixes.Except(before?.Prefixes ?? [], KeyComparer.Instance)
+            .Union(token.ReadPrefixes.Except(before?.PrefixesFor(writes: false) ?? [], KeyComparer.Instance));
+        foreach (var prefix in added) await KeyPrefix.CheckGrantAsync(client, prefix.ToArray(), context);
     }
 
     public static ReadOnlyMemory<byte>[]? BytesOf(string[]? words) =>
         words is [_, ..] ? [.. words.Select(word => (ReadOnlyMemory<byte>)RawArguments.ToBytes(word))] : null;
-
-    private static string? DoubtOf(byte[] prefix)
-    {
-        var named = $"the prefix '{KeyText.Display(prefix)}'";
-        if (prefix.AsSpan().ContainsAny("*?"u8))
-            return $"{named} takes no wildcards, so it allows only keys that begin with exactly this text";
-        if (prefix.AsSpan().ContainsAny(",; "u8))
-            return $"{named} is one prefix, and no list: for several, repeat the option";
-
-        // A hash tag ends at its brace.
-        return KeyPrefix.GapOf(prefix) ?? (prefix is [.., (byte)'}'] ? null : KeyPrefix.OpenEndOf(prefix, []));
-    }
 
     private static bool TryParseRole(string word, out AccessRole? role)
     {

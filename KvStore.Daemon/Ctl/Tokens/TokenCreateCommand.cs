@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Input;
@@ -27,6 +28,7 @@ internal sealed class TokenCreateCommand : AdminCommand
     {
         Arguments.Add(_name);
         AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _expires, _secretFile, _ifAbsent);
+        AddOptions(Doubt.Option());
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;
@@ -49,8 +51,11 @@ internal sealed class TokenCreateCommand : AdminCommand
         {
             if (!parse.GetValue(_ifAbsent)) throw Exists(name, "");
             await ConfirmAsync(context, client, existing, token, file is null ? null : secret, nowMs);
+            return ExitCode.Done;
         }
-        else if (name == AccessToken.Anybody) await AdmitAnybodyAsync(context, client, token, wasOpen: !known.IsSecured);
+
+        await RightsOptions.CheckNewPrefixesAsync(client, token, before: null, context);
+        if (name == AccessToken.Anybody) await AdmitAnybodyAsync(context, client, token, wasOpen: !known.IsSecured);
         else
         {
             var line = await TokenLine.IssueAsync(context, client, token, secret);
@@ -59,7 +64,6 @@ internal sealed class TokenCreateCommand : AdminCommand
             else context.Print(document, line + "\n");
         }
 
-        RightsOptions.WarnOfNewPrefixes(context, token, known.Tokens.FirstOrDefault(other => other.Name == name));
         return ExitCode.Done;
     }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Input;
@@ -29,7 +30,7 @@ internal sealed class TokenUpdateCommand : AdminCommand
     {
         Arguments.Add(_name);
         AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _addPrefixes, _addReadPrefixes);
-        AddOptions(_noReadPrefix, _allKeys);
+        AddOptions(_noReadPrefix, _allKeys, Doubt.Option());
         Exclusive(_allKeys, _rights.Prefixes, _addPrefixes);
         Exclusive(_allKeys, _rights.ReadPrefixes, _addReadPrefixes, _noReadPrefix);
     }
@@ -42,7 +43,7 @@ internal sealed class TokenUpdateCommand : AdminCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        if (!Options.Any(option => parse.GetResult(option) is { Implicit: false }))
+        if (!Options.Any(option => option.Name != Doubt.OptionName && parse.GetResult(option) is { Implicit: false }))
             throw new UsageException("name a change, such as --role, --prefix or --read-prefix");
         var interrupted = context.Interrupted;
         await using var client = await context.ConnectAsync();
@@ -54,6 +55,8 @@ internal sealed class TokenUpdateCommand : AdminCommand
             : seen;
         var wanted = _rights.ApplyTo(WithAdditions(kept, parse), parse);
         await RightsOptions.RequireSupportAsync(client, "updates of tokens", interrupted);
+        await RightsOptions.CheckNewPrefixesAsync(client, wanted, seen, context);
+        Doubt.Refuse(DoubtOfSwap(seen, wanted, survey), context);
 
         // Even an update without a change is sent, because only the primary knows the newest rights.
         await client.Admin.ChangeAsync(new ChangeRequest.UpdateToken(seen, wanted), cancellation: interrupted);
@@ -62,8 +65,7 @@ internal sealed class TokenUpdateCommand : AdminCommand
         if (!hasSpread) context.Say("A node has not learned of the change yet, and may still apply the old rights: see 'kvctl cluster status'.");
         if (survey.Silent.Count > 0)
             context.Say($"{Spoken.And(survey.Silent)} did not respond, and may still apply the old rights.");
-        RightsOptions.WarnOfNewPrefixes(context, wanted, seen);
-        if (!wanted.Includes(seen)) WarnOfLoss(context, seen, survey);
+        if (!wanted.Includes(seen) && context.Settings.Json) context.Say($"kvctl: to undo: {CommandFor(seen)}");
         var document = TokenDocument.Json(wanted, use: null, line: null).Flag("changed", !wanted.HasRightsOf(seen));
         context.Print(document, TextOf(seen, wanted));
         return ExitCode.Done;
@@ -85,12 +87,14 @@ internal sealed class TokenUpdateCommand : AdminCommand
         };
     }
 
-    private static void WarnOfLoss(CtlContext context, AccessToken old, TokenSurvey survey)
+    /// <summary>Whoever names new prefixes for a token in use may have meant to add them.</summary>
+    private static Doubt? DoubtOfSwap(AccessToken old, AccessToken wanted, TokenSurvey survey)
     {
-        const string effect = "A service that kvctl runs with it stops if it needs a lost right";
-        if (TokenRevokeCommand.RiskOf(old.Name, survey, effect) is not { } risk) return;
-        context.Say($"kvctl: {risk}");
-        if (context.Settings.Json) context.Say($"kvctl: to undo: {CommandFor(old)}");
+        var (before, after) = (old with { Role = AccessRole.Read }, wanted with { Role = AccessRole.Read });
+        if (before.Includes(after) || after.Includes(before) || survey.UseOf(old).Connections is not > 0) return null;
+        return new Doubt(
+            $"the new prefixes would replace those of {old.Name}, which has open connections",
+            "To keep the present ones, use --add-prefix or --add-read-prefix", "take them from its clients");
     }
 
     /// <summary>Returns the update that gives exactly these rights, whatever the token has then.</summary>
@@ -98,7 +102,8 @@ internal sealed class TokenUpdateCommand : AdminCommand
         $"sudo kvctl token update {token.Name} --role {TokenText.WordOf(token.Role)}"
         + string.Concat(token.Prefixes.Select(prefix => OptionText("--prefix", prefix.Span)))
         + string.Concat(token.ReadPrefixes.Select(prefix => OptionText("--read-prefix", prefix.Span)))
-        + (token.Prefixes.Count == 0 ? " --all-keys" : token.ReadPrefixes.Count == 0 ? " --no-read-prefix" : "");
+        + (token.Prefixes.Count == 0 ? " --all-keys" : token.ReadPrefixes.Count == 0 ? " --no-read-prefix" : "")
+        + $" {Doubt.OptionName}";
 
     /// <summary>This command has no --key-base64, so special bytes need the shell's escapes.</summary>
     private static string OptionText(string name, ReadOnlySpan<byte> prefix)

@@ -91,12 +91,11 @@ internal sealed class TypedInputTests
     [Test]
     public async Task Messages_and_the_log_show_control_characters_as_escapes()
     {
-        (await CtlRun.OfAsync("put", "k", "@/no/\e[2J")).Error.ShouldContain("'/no/\\x1b[2J'");
+        (await CtlRun.OfAsync("batch", "@/no/\e[2J")).Error.ShouldContain("'/no/\\x1b[2J'");
         var token = new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["a\n\e"u8.ToArray()] };
         TokenText.Rights(token).ShouldBe("read keys that begin with a\\x0a\\x1b");
     }
 
-    [TestCase("put k @FILE", "v")]
     [TestCase("import FILE", "{\"key\":\"k\",\"value\":\"v\"}")]
     [TestCase("batch @FILE", "\uFEFF[{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}]\r\n")]
     public async Task A_file_is_read_while_it_is_locked(string line, string content)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using KvStore.Bench.Processes;
 using NUnit.Framework;
 using Shouldly;
@@ -28,7 +29,7 @@ internal sealed class SmallHostTests
         small.Log.ShouldContain("only 488 MiB of memory");
 
         var value = Convert.ToBase64String(RandomNumberGenerator.GetBytes(12_000_000));
-        File.WriteAllText(cluster.PathOf("value"), value);
+        var bytes = Encoding.UTF8.GetBytes(value);
         File.WriteAllLines(
             cluster.PathOf("import.jsonl"),
             Enumerable.Range(0, ImportedRecords)
@@ -43,7 +44,7 @@ internal sealed class SmallHostTests
         {
             foreach (var key in Enumerable.Range(0, ValuesPerClient).Select(n => $"large/{client}/{n}"))
             {
-                Run("put", key, $"@{cluster.PathOf("value")}");
+                Run("put", key, "-");
                 (Run("get", key, "--raw", "--quorum") == value).ShouldBeTrue($"{key} has its value");
             }
         }
@@ -52,7 +53,8 @@ internal sealed class SmallHostTests
         string Run(params string[] command)
         {
             var result = Eventually.Holds(
-                () => Kvctl.Run(small.LocalSocket, ["--timeout", "30s", .. command]),
+                () => Kvctl.RunWithInput(
+                    small.LocalSocket, command[0] == "put" ? bytes : [], ["--timeout", "30s", .. command]),
                 attempt => attempt.ExitCode == 0 || !small.IsRunning);
             small.IsRunning.ShouldBeTrue(small.Log);
             return result.Out;

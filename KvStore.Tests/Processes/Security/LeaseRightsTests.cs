@@ -74,7 +74,7 @@ internal sealed class LeaseRightsTests
         var owner = new User(listener, "owner", "sa");
         var lease = await owner.GrantAsync();
         await owner.PutAsync('a', lease);
-        Operate("token", "update", owner.Name, "--prefix", KeyOf('s'));
+        Operate("token", "update", owner.Name, "--prefix", KeyOf('s'), "--yes");
         await DeniedAsync(owner.RenewAsync(lease), owner.RevokeAsync(lease));
         Exists('a').ShouldBeTrue();
 

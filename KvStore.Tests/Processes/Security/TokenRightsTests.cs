@@ -46,7 +46,7 @@ internal sealed class TokenRightsTests
     public async Task All_listeners_give_the_same_rights(string name, string update, string rights)
     {
         var line = Run($"token create {name} --prefix {{etcd}}a/ --read-prefix {{etcd}}b/");
-        Run($"token update {name} {update}");
+        Run($"token update {name} {update} --yes");
         await using var native = await KvClient.ConnectAsync(line);
         using var http = _cluster.Client(1, SecretOf(line));
         using var etcd = await _cluster.Etcd(2).LogInAsync(name, SecretOf(line));
@@ -79,7 +79,7 @@ internal sealed class TokenRightsTests
         using var lost = BackgroundProcess.Kvctl(line, "--timeout", "30s", "watch", "{etcd}lost/").Prints("synced");
         using var kept = BackgroundProcess.Kvctl(line, "--timeout", "30s", "watch", "{etcd}kept/").Prints("synced");
 
-        Run("token update open --prefix {etcd}kept/ --read-prefix {etcd}lock/").ShouldContain("connections close");
+        Run("token update open --prefix {etcd}kept/ --read-prefix {etcd}lock/ --yes").ShouldContain("connections close");
 
         await Task.WhenAll(MustBeCutAsync(wait), MustBeCutAsync(httpLock));
         await MustBeDisconnectedAsync(stream.NextAsync());
@@ -162,7 +162,7 @@ internal sealed class TokenRightsTests
         Kvctl.Run(line, "undo", id, "--prefix", "{etcd}to/", "--plan").ExitCode.ShouldBe(0);
         Kvctl.Run(line, "undo", id, "--prefix", "{etcd}to/").ExitCode.ShouldBe(7);
         Kvctl.Run(line, "copy", "{etcd}to/", "{etcd}a/copy/").ExitCode.ShouldBe(0);
-        Run("token update viewer --prefix other/");
+        Run("token update viewer --prefix other/ --yes");
         using var outside = await _cluster.Etcd().LogInAsync("viewer", SecretOf(line));
         (await RefusalOf(outside.GrantAsync())).ShouldEndWith("permission denied");
     }
@@ -221,11 +221,11 @@ internal sealed class TokenRightsTests
     [TestCase("slip1", "--role backup")]
     [TestCase("slip2", "--prefix {shop}/")]
     [TestCase("slip3", @"--prefix it's\/ --read-prefix=-e/*")]
-    public async Task An_update_that_takes_a_right_warns_and_prints_its_undo(string name, string rights)
+    public async Task An_update_that_takes_a_right_prints_its_undo(string name, string rights)
     {
-        await using var client = await KvClient.ConnectAsync(Run($"token create {name} {rights}"));
-        var update = _cluster.Done("token", "update", name, "--role", "read", "--prefix", "x/", "--read-prefix", "y/");
-        update.Error.ShouldContain("open connection");
+        await using var client = await KvClient.ConnectAsync(Run($"token create {name} {rights} --yes"));
+        var update = _cluster.Done(
+            "token", "update", name, "--role", "read", "--prefix", "x/", "--read-prefix", "y/", "--yes");
         new ProcessRunner("bash", "-c", KvdBinary.Ctl + update.Out.Split("To undo: sudo kvctl")[1])
         {
             Variables = { ["KVCTL_ENDPOINTS"] = _cluster.Nodes[0].LocalSocket },
@@ -233,19 +233,51 @@ internal sealed class TokenRightsTests
         Run($"token create {name} {rights} --if-absent --json").ShouldContain("\"changed\":false");
     }
 
+    [Test]
+    public async Task The_prefixes_of_a_token_in_use_are_not_swapped_by_mistake()
+    {
+        var line = Run("token create swapped --prefix idle/");
+        Run("token create unused --prefix a/");
+        Run("token update unused --prefix b/");
+        await using var client = await KvClient.ConnectAsync(line);
+        var refused = _cluster.Operate("token", "update", "swapped", "--prefix", "b/");
+        (refused.ExitCode, refused.Error.Contains("--add-prefix", StringComparison.Ordinal)).ShouldBe((2, true));
+        Run("token update swapped --prefix idle/ --prefix b/").ShouldStartWith("Old rights");
+        (await OnTerminalAsync("token update swapped --prefix b/c/")).Code.ShouldBe(0);
+    }
+
     [TestCase("{mail}/*", "wildcards")]
     [TestCase("*", "wildcards")]
     [TestCase("a/,b/", "no list")]
     [TestCase("a//", "empty part")]
-    [TestCase("mail", "ends within a name")]
-    [TestCase("{mail}", "^$")]
-    [TestCase("mail:", "^$")]
-    public void A_doubtful_prefix_gets_a_warning(string prefix, string warning)
+    [TestCase("mail", "also covers 'mailing/secret'")]
+    public void A_doubtful_prefix_is_refused(string prefix, string cause)
     {
         var name = TestContext.CurrentContext.Test.ID;
-        _cluster.Done("token", "create", name, "--prefix", prefix, "--json").Error.ShouldMatch(warning);
-        _cluster.Done("token", "update", name, "--add-read-prefix", $"r/{prefix}").Error.ShouldMatch(warning);
+        Run("put mailing/secret 1");
+        Refuses("token", "create", name, "--prefix", prefix);
+        Run($"token create {name} --prefix own/");
+        Refuses("token", "update", name, "--add-read-prefix", prefix);
+        Run($"token update {name} --add-read-prefix {prefix} --yes");
+
+        void Refuses(params string[] words)
+        {
+            var run = _cluster.Operate(words);
+            (run.ExitCode, run.Error.Contains(cause, StringComparison.Ordinal)).ShouldBe((2, true), run.Error);
+        }
     }
+
+    [Test]
+    public async Task A_prefix_without_a_neighbour_needs_no_separator(
+        [Values("{post}", "post", "post/turn", "post:", "post/a,b/", "http://post/")] string prefix)
+    {
+        foreach (var key in (string[])["{post}/a", "post/turn", "post/a,b/c"]) Run($"put {key} 1");
+        var run = await OnTerminalAsync($"token create {TestContext.CurrentContext.Test.ID} --prefix {prefix}");
+        run.Code.ShouldBe(0, run.Error);
+    }
+
+    private Task<Daemon.Ctl.CtlRun> OnTerminalAsync(string line) =>
+        Daemon.Ctl.CtlRun.AnsweringAsync("", [.. line.Split(' '), "--endpoints", _cluster.Nodes[0].LocalSocket], []);
 
     private static Call[] CallsOf(KvClient client, string prefix)
     {

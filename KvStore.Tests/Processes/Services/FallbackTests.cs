@@ -178,7 +178,7 @@ internal sealed class FallbackTests
         Exec();
         _path = paths[1];
         Configure().Dispose();
-        _cluster.Done("token", "update", Name, "--prefix", "other/");
+        _cluster.Done("token", "update", Name, "--prefix", "other/", "--yes");
         var other = _cluster.OutputOf("token", "create", $"{Name}-narrow", "--role", "read", "--prefix", "other/");
         foreach (var token in (string[])[other, own])
         {
@@ -339,7 +339,7 @@ internal sealed class FallbackTests
         cluster["n3"].Stop();
         cluster.WaitForPrimaries();
         Use(cluster);
-        cluster.Done("token", "update", "updated", "--prefix", Prefix);
+        cluster.Done("token", "update", "updated", "--prefix", Prefix, "--yes");
         Store.Save(FallbackFileTests.One($"{Prefix}A", "1"));
         cluster["n1"].Kill();
         cluster["n2"].Kill();

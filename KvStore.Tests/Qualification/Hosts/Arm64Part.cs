@@ -65,6 +65,12 @@ internal sealed class Arm64Part : IPart
         public string Kvctl(string endpoints, params string[] words) =>
             new ProcessRunner(Client, [.. words, "--timeout", "1m"]) { Variables = { ["KVCTL_ENDPOINTS"] = endpoints } }
                 .Output();
+
+        public void Put(string endpoints, string key, string file, string mode) =>
+            new ProcessRunner("sh", ["-c", "exec \"$@\" < \"$0\"", file, Client, "put", key, "-", mode, "--timeout=1m"])
+            {
+                Variables = { ["KVCTL_ENDPOINTS"] = endpoints },
+            }.Output();
     }
 
     private sealed class Steps(Checks checks, KvdCluster cluster, string connection, AcknowledgedWrites writes)
@@ -139,7 +145,7 @@ internal sealed class Arm64Part : IPart
                 var value = RandomNumberGenerator.GetHexString(bytes / 2).PadRight(bytes, 'v');
                 var key = $"{AcknowledgedWrites.Prefix}{writer.Name}/{bytes}";
                 File.WriteAllText(cluster.PathOf("value"), value);
-                writer.Kvctl(connection, "put", key, $"@{cluster.PathOf("value")}", mode);
+                writer.Put(connection, key, cluster.PathOf("value"), mode);
                 writes.Add(key, Encoding.UTF8.GetBytes(value));
                 var read = reader.Kvctl(connection, "get", key, "--quorum", "--raw");
                 checks.Check($"kvctl of {reader.Name} reads {bytes} bytes from that of {writer.Name}", read == value);

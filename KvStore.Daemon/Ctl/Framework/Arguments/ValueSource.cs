@@ -22,20 +22,28 @@ internal static class ValueSource
     }
 
     /// <summary>
-    /// The bytes of a VALUE argument: `-` is standard input to its end, `@FILE` a file, anything else the argument itself.
+    /// The bytes of a VALUE argument: `-` is standard input to its end, anything else the argument itself.
     /// Reading stops one byte past <paramref name="limit"/>, so that the caller can refuse a value that is too large.
     /// </summary>
-    /// <exception cref="UsageException">The file cannot be read, or the bytes are not base64.</exception>
+    /// <exception cref="UsageException">It begins with @, cannot be read, or is not base64.</exception>
     public static async Task<byte[]> ReadValueAsync(
         string argument, bool base64, int limit, Func<Stream> openInput, CancellationToken cancellation)
     {
-        if (!IsStream(argument)) return Literal(argument, base64);
+        // The message must not repeat the value, which may be a password.
+        if (argument is ['@', ..])
+        {
+            throw new UsageException(
+                "a VALUE that begins with @ may mean a file or that text. Nothing was changed. "
+                + "To store a file, use 'kvctl put KEY - < FILE'. To store the text, use 'kvctl put KEY --value TEXT'");
+        }
+
+        if (argument != "-") return Literal(argument, base64);
 
         // Base64 is four bytes for three, and line breaks may stand between them.
         var most = base64 ? (limit * 3L / 2) + 4 : limit + 1L;
         try
         {
-            await using var stream = OpenStream(argument, openInput);
+            await using var stream = openInput();
             var bytes = await ReadAsync(stream, most, cancellation);
 
             // What was cut off must not be decoded: it could come out short enough to be stored.
@@ -43,7 +51,7 @@ internal static class ValueSource
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"cannot read {(argument == "-" ? "standard input" : $"'{argument[1..]}'")}: {e.Message}");
+            throw new UsageException($"cannot read standard input: {e.Message}");
         }
     }
 
@@ -60,7 +68,7 @@ internal static class ValueSource
     public static Stream OpenStream(string argument, Func<Stream> openInput) => argument switch
     {
         "-" => openInput(),
-        "@" => throw new UsageException("@ needs a file name; to store a value that begins with @, use --value"),
+        "@" => throw new UsageException("@ needs a file name"),
         _ => SnapshotPath.Open(argument[1..]),
     };
 

@@ -78,14 +78,14 @@ internal static class KeyPrefix
         return keys;
     }
 
-    /// <exception cref="UsageException">The prefix covers a neighbour, or a slip makes it miss all keys.</exception>
-    public static async Task CheckDeletionAsync(KvClient client, byte[] prefix, CtlContext context)
-    {
-        Doubt.Refuse(NeighbourOf(prefix, await SampleAsync(client, prefix, context), "delete that key, too"), context);
-        if ((WildcardOf(prefix) ?? EmptyPartOf(prefix)) is { } slip
-            && await FirstKeyAsync(client, prefix, [], context) is null)
-            Doubt.Refuse(slip, context);
-    }
+    /// <inheritdoc cref="CheckAsync"/>
+    public static Task CheckDeletionAsync(KvClient client, byte[] prefix, CtlContext context) =>
+        CheckAsync(client, prefix, "delete that key, too", WildcardOf(prefix), context);
+
+    /// <summary>Checks a prefix that a token is about to get.</summary>
+    /// <inheritdoc cref="CheckAsync"/>
+    public static Task CheckGrantAsync(KvClient client, byte[] prefix, CtlContext context) =>
+        CheckAsync(client, prefix, "allow that key, too", WildcardOf(prefix) ?? ListOf(prefix), context);
 
     /// <summary>Returns the doubt about a prefix that looks like a pattern, or null.</summary>
     public static Doubt? WildcardOf(ReadOnlySpan<byte> prefix) => prefix.Contains((byte)'*')
@@ -104,6 +104,20 @@ internal static class KeyPrefix
         var hasGap = prefix.Count("//"u8) > prefix.Count("://"u8) || prefix.StartsWith("{}"u8);
         return hasGap ? $"the prefix '{KeyText.Display(prefix)}' has an empty part: check its shell variables" : null;
     }
+
+    /// <exception cref="UsageException">The prefix covers a neighbour, or a slip makes it miss all keys.</exception>
+    private static async Task CheckAsync(
+        KvClient client, byte[] prefix, string insistence, Doubt? slip, CtlContext context)
+    {
+        if (context.Settings.Insists) return;
+        Doubt.Refuse(NeighbourOf(prefix, await SampleAsync(client, prefix, context), insistence), context);
+        slip ??= EmptyPartOf(prefix);
+        if (slip is not null && await FirstKeyAsync(client, prefix, [], context) is null) Doubt.Refuse(slip, context);
+    }
+
+    private static Doubt? ListOf(ReadOnlySpan<byte> prefix) => prefix.ContainsAny(",;"u8) || prefix.IndexOf("/ "u8) >= 0
+        ? new Doubt($"'{KeyText.Display(prefix)}' is one prefix, and no list", "For several, repeat the option", AsItIs)
+        : null;
 
     /// <summary>The keys of the etcd listener follow their hash tag without a separator.</summary>
     private static bool CanHaveNeighbours(byte[] prefix) =>

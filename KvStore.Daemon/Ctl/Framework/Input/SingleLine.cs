@@ -11,7 +11,10 @@ internal static class SingleLine
     {
         var line = file[(file.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0)..];
         if (line.Span.EndsWith("\n"u8)) line = line[..^(line.Span.EndsWith("\r\n"u8) ? 2 : 1)];
-        var hasControls = line.Span.ContainsAnyInRange<byte>(0, 8) || line.Span.ContainsAnyInRange<byte>(10, 31);
-        return hasControls || !Utf8.IsValid(line.Span) ? file : line;
+        return IsText(line.Span) ? line : file;
     }
+
+    /// <summary>Whether it is UTF-8 without line breaks, and without other control characters than tabs.</summary>
+    public static bool IsText(ReadOnlySpan<byte> line) =>
+        !line.ContainsAnyInRange<byte>(0, 8) && !line.ContainsAnyInRange<byte>(10, 31) && Utf8.IsValid(line);
 }

@@ -14,16 +14,6 @@ public sealed class ValueSourceTests
     public async Task A_dash_reads_all_of_standard_input() => (await ReadAsync("-", input: [0, 255, 10])).ShouldBe(new byte[] { 0, 255, 10 });
 
     [Test]
-    public async Task An_at_sign_reads_a_file()
-    {
-        var path = Path.GetTempFileName();
-        await File.WriteAllBytesAsync(path, [1, 2, 3]);
-        (await ReadAsync("@" + path)).ShouldBe(new byte[] { 1, 2, 3 });
-        File.Delete(path);
-        (await Should.ThrowAsync<UsageException>(() => ReadAsync("@" + path))).Message.ShouldStartWith($"cannot read '{path}'");
-    }
-
-    [Test]
     public async Task Reading_stops_one_byte_past_the_limit() =>
         (await ReadAsync("-", input: new byte[1000], limit: 100)).Length.ShouldBe(101);
 
