@@ -74,7 +74,7 @@ internal static class CtlMain
             if (!command.FindsProgramItself) child = child?.Checked(streams.Environment);
             settings = settings with { Child = child, WriteOrigin = origin };
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
-            GlobalOptions.WarnOfIgnoredVariable(context);
+            await IgnoredCluster.CheckAsync(context);
             using var watchdog = child is null ? null : new WatchdogFeeder(streams.Environment);
             return Deliver(streams, await RunAsync(command, parse, context));
         }

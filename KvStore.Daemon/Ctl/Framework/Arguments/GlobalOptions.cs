@@ -86,15 +86,6 @@ internal sealed class GlobalOptions
         };
     }
 
-    /// <summary>It never repeats the variable's value, which may be a connection string.</summary>
-    public static void WarnOfIgnoredVariable(CtlContext context)
-    {
-        if (context.Settings.IgnoredVariable is not { } name) return;
-        context.Say(
-            $"kvctl: this command ignores {name}, and asks the local node at {context.Settings.Endpoints[0]}. "
-            + "--endpoints names another socket");
-    }
-
     /// <summary>Hides the tokens and network addresses of an environment, which a command for the local node cannot use.</summary>
     private static Func<string, string?> SocketsOnly(Func<string, string?> environment) =>
         name => name == ConnectionSource.EndpointsVariable ? SocketsIn(environment(name)) : null;

@@ -33,19 +33,6 @@ internal sealed class UnknownOptionTests
     public void The_first_cause_is_named(string line, string complaint) =>
         CommandLine.Complaint(new CommandTree().Parse(line.Split(' '))).ShouldBe(complaint);
 
-    /// <summary>The role is refused before the command connects.</summary>
-    [TestCase("KVCTL_ENDPOINTS", "", true)]
-    [TestCase("KVCTL_TOKEN_FILE", "", true)]
-    [TestCase("KVCTL_ENDPOINTS", " --endpoints /srv/other.sock", false)]
-    public async Task A_command_for_the_local_node_names_the_variable_that_it_ignores(
-        string variable, string options, bool warns)
-    {
-        var words = $"token create x --role monitor --prefix a{options}".Split(' ');
-        var run = await CtlRun.OfAsync(words, new() { [variable] = "kvd://a:secret@host1,host2/key" });
-        run.Error.Contains($"ignores {variable}, and asks the local node", StringComparison.Ordinal).ShouldBe(warns);
-        run.Error.ShouldNotContain("a:secret");
-    }
-
     /// <summary>It only reads the settings, and connects to nothing.</summary>
     [TestCase("/srv/a.sock", "", "/srv/a.sock")]
     [TestCase("./a.sock", "", "./a.sock")]
