@@ -28,7 +28,7 @@ usage: ./build.sh VERB [arguments]
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
   qualify [PART...] [--minutes N]
-                      run what is too long for CI, and print one table; needs root. PART is releases, years, overload,
+                      run what is too long for CI, and print one table; needs root. PART is years, overload,
                       arm64, boot or soak, which takes N minutes (90); without a PART, all of them
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, workloads, coordination, http, cluster, hostile, 'moves rate', 'moves latency'

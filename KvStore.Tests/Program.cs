@@ -5,7 +5,6 @@ using KvStore.Tests.Processes.Failures;
 using KvStore.Tests.Processes.Services;
 using KvStore.Tests.Qualification;
 using KvStore.Tests.Qualification.Overload;
-using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation.Runs;
 using Microsoft.Testing.Platform.Builder;
 
@@ -24,7 +23,6 @@ internal static class Program
         [SpawnTests.Verb, var program] => Task.FromResult(SpawnTests.Run(program)),
         [ReportingTests.Verb, var connection, var prefix] =>
             Task.FromResult(ReportingTests.RunProgram(connection, prefix)),
-        [PublicApi.Verb, var folder] => Task.FromResult(PublicApi.Record(folder)),
         _ => RunTestsAsync(args),
     };
 

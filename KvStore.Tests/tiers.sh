@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a tier of tests in two groups, and sums up their results. build.sh sources it.
 
-# run_group FOLDER NAME WORKERS FILTER [arguments]: runs the tests that match, except those of 'qualify releases'.
+# run_group FOLDER NAME WORKERS FILTER [arguments]: runs the tests that match.
 # It leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
 run_group() {
   local results=$1/$2 filter=$4
@@ -12,7 +12,7 @@ run_group() {
   # Without write-xor-execute, the managed programs of the tests start sooner. Native programs do not read the variable.
   DOTNET_EnableWriteXorExecute=0 \
     dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
-    --settings "$results.runsettings" --filter "TestCategory!=OldRelease&$filter" "$@" 2>&1 | tee "$results.log"
+    --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
 }
 
 # Tells whether a process can take idle priority, and leave it again. That usually needs root.

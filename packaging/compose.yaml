@@ -1,6 +1,6 @@
 # Three nodes on one host, which form a secured cluster. docs/how-to/run-in-containers.md says how to load the image and to make cluster.secret.
 x-node: &node
-  image: localhost/kvd:${KVD_VERSION:-0.7.0}
+  image: localhost/kvd:${KVD_VERSION:-0.8.0}
   environment:
     # Names, because a container may get another address at each start.
     KVD_CLUSTER__MEMBERS: kvd1, kvd2, kvd3

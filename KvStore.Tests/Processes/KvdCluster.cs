@@ -56,7 +56,7 @@ internal sealed class KvdCluster : IDisposable
     public void WaitUntilWritable() => Eventually.Holds(Status, IsWritable);
 
     /// <inheritdoc cref="Primaries.AreBalanced"/>
-    public async Task<bool> IsBalancedAsync()
+    private async Task<bool> IsBalancedAsync()
     {
         await using var client = await KvClient.ConnectAsync(Nodes[0].LocalSocket);
         return Primaries.AreBalanced(await client.Admin.TopologyAsync());

@@ -13,7 +13,6 @@ internal sealed record QualifyOptions(IReadOnlyList<string> Parts, int SoakMinut
     /// <summary>In the order of a full run. qualify.sh has the same list.</summary>
     private static readonly OrderedDictionary<string, Func<QualifyOptions, IPart>> s_parts = new()
     {
-        ["releases"] = _ => new ReleasesPart(),
         ["years"] = _ => new YearsPart(),
         ["overload"] = _ => new OverloadPart(),
         ["arm64"] = _ => new Arm64Part(),

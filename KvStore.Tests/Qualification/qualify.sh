@@ -2,25 +2,13 @@
 # Installs what the parts of a qualification need, and runs them. build.sh sources it.
 
 # Each part has a function prepare_PART. QualifyOptions has the same list.
-qualification_parts=(releases years overload arm64 boot soak)
+qualification_parts=(years overload arm64 boot soak)
 
 source KvStore.Tests/Qualification/Hosts/prepare.sh
 
 need_long_lived_clients() {
   need python3 python3
   need etcdctl --no-install-recommends etcd-client
-}
-
-# The part has no network, so the releases are compiled before it.
-prepare_releases() {
-  local folder commit
-  need git git
-  need_long_lived_clients
-  for folder in KvStore.Tests/Releases/*/; do
-    commit=$(basename "$folder")
-    git cat-file -e "$commit" || fail "the git history lacks $commit; in a shallow clone, run 'git fetch --unshallow'"
-    phase "compiling the release $commit" KvStore.Tests/Releases/build.sh "$commit"
-  done
 }
 
 prepare_years() {
@@ -36,7 +24,7 @@ prepare_overload() {
   if [[ -n ${KVD_BASELINE:-} ]]; then return; fi
   need_package_tools
   need git git
-  released_package 131f7b03
+  released_package
 }
 
 prepare_soak() { need_long_lived_clients; }

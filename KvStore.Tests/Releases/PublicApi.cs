@@ -2,10 +2,6 @@ using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using KvStore.Core.Node;
-using KvStore.Daemon.Commands;
-using KvStore.Protocol.Client;
-using KvStore.Protocol.Hosting;
 
 namespace KvStore.Tests.Releases;
 
@@ -14,43 +10,22 @@ internal static class PublicApi
 {
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
-    /// <summary>The verb of the test program that writes the lists of this build into a folder.</summary>
-    public const string Verb = "record-api";
-
-    /// <summary>The assemblies whose public types a release promises, by the file that lists them.</summary>
-    public static IReadOnlyDictionary<string, Assembly> Files { get; } = new Dictionary<string, Assembly>
-    {
-        ["api.txt"] = typeof(KvClient).Assembly,
-        ["api-hosting.txt"] = typeof(KvdLeaderService).Assembly,
-        ["api-core.txt"] = typeof(KvNode).Assembly,
-        ["api-daemon.txt"] = typeof(DaemonCommands).Assembly,
-    };
-
-    public static int Record(string folder)
-    {
-        foreach (var (file, assembly) in Files) File.WriteAllLines(Path.Combine(folder, file), Of(assembly));
-        return 0;
-    }
-
-    public static IEnumerable<string> Of(Assembly assembly) => Of(assembly, _ => true);
-
     /// <summary>Lists only what an editor offers: nothing that is marked <c>EditorBrowsable(Never)</c>, or lies in such a type.</summary>
-    public static IEnumerable<string> VisibleOf(Assembly assembly) => Of(assembly, IsVisible);
+    public static IEnumerable<string> VisibleOf(Assembly assembly) => assembly.GetExportedTypes()
+        .Where(type => !type.Name.Contains('<') && IsVisible(type))
+        .SelectMany(LinesOfType).Distinct().Order(StringComparer.Ordinal);
 
     public static bool IsVisible(MemberInfo member) =>
         member.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never
         && (member.DeclaringType is not { } outer || IsVisible(outer));
 
-    private static IEnumerable<string> Of(Assembly assembly, Func<MemberInfo, bool> isListed) => assembly.GetExportedTypes()
-        .Where(type => !type.Name.Contains('<') && isListed(type)).SelectMany(type => LinesOf(type, isListed)).Distinct().Order(StringComparer.Ordinal);
-
-    private static IEnumerable<string> LinesOf(Type type, Func<MemberInfo, bool> isListed)
+    private static IEnumerable<string> LinesOfType(Type type)
     {
         // The name leaves out the project, as in "KvStore.Protocol.".
         var name = type.FullName!.Split('.', 3)[^1];
         yield return $"{name} is {(type.IsEnum ? "enum" : type.IsValueType ? "struct" : type.IsInterface ? "interface" : "class")}";
         foreach (var implemented in type.GetInterfaces().Where(_ => !type.IsEnum)) yield return $"{name} implements {NameOf(implemented)}";
-        foreach (var member in type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && isListed(member)))
+        foreach (var member in type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && IsVisible(member)))
             foreach (var line in LinesOf(member)) yield return $"{name}: {line}";
     }
 

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using KvStore.Tests.Tidy;
-using NUnit.Framework;
 
 namespace KvStore.Tests.Releases;
 
@@ -14,8 +13,8 @@ internal sealed class Release : IDisposable
     /// <summary>The only release with data format 0.</summary>
     public const string First = "f1293fbd";
 
-    /// <summary>The only release that CI compiles.</summary>
-    public const string Newest = "5c2bf47b";
+    /// <summary>The only release whose programs and nodes the tests run. prepare.sh reads this line.</summary>
+    public const string Newest = "8da78b24";
 
     private static readonly string Folder = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases");
 
@@ -33,24 +32,17 @@ internal sealed class Release : IDisposable
     /// <summary>The releases that have leases, the HTTP API and the etcd listener.</summary>
     public static IEnumerable<string> WithListeners => Compatible.Where(commit => commit != "1092bb26");
 
-    /// <summary>The releases that have key histories, increments, and clients for Python and Node.</summary>
+    /// <summary>The releases that have key histories and increments.</summary>
     public static IEnumerable<string> WithHistories => WithListeners.Where(commit => commit != "8182635a");
 
-    /// <summary>The releases that lack these, but whose directories today's build opens.</summary>
-    public static IEnumerable<string> WithoutHistories => Compatible.Except(WithHistories);
-
-    /// <summary>The releases that have sites.tar.gz, manual histories, remote copies, asyncio and TypeScript.</summary>
+    /// <summary>The releases that have sites.tar.gz, manual histories and remote copies.</summary>
     public static IEnumerable<string> WithSites => WithHistories.Where(commit => commit != "55d85306");
 
     /// <summary>The releases that have read prefixes, undo ids, stale replicas and fallback files.</summary>
     public static IEnumerable<string> WithUndo => WithSites.Where(commit => commit != "131f7b03");
 
-    /// <summary>The releases that have reports of services, FILE.state, deploy.sh, deltas and lock queues.</summary>
+    /// <summary>The releases that have services.tar.gz, with FILE.state and FILE.untried.</summary>
     public static IEnumerable<string> WithServices => WithUndo.Where(commit => commit != "6ff31de7");
-
-    /// <summary>The compatible releases, for a test that needs their executables.</summary>
-    public static IEnumerable<TestCaseData> Builds => Compatible.Select(commit =>
-        commit == Newest ? new TestCaseData(commit) : new TestCaseData(commit).SetCategory(OldReleaseAttribute.Category));
 
     /// <summary>Holds the nodes' directories. In data.tar.gz, n3 lags, and n1 and n2 were killed.</summary>
     public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;
@@ -67,9 +59,9 @@ internal sealed class Release : IDisposable
 
     public static string FileOf(string commit, string name) => Path.Combine(Folder, commit, name);
 
-    /// <summary>The words of the lines of surface.txt that begin with <paramref name="kind"/>, without that word.</summary>
-    public static List<string[]> Surface(string commit, string kind) =>
-        [.. File.ReadLines(FileOf(commit, "surface.txt")).Select(line => line.Split(' '))
+    /// <summary>The rest of each line of the newest surface.txt that begins with this word.</summary>
+    public static List<string[]> Surface(string kind) =>
+        [.. File.ReadLines(FileOf(Newest, "surface.txt")).Select(line => line.Split(' '))
             .Where(words => words[0] == kind).Select(words => words[1..])];
 
     public string PathOf(string name) => Path.Combine(Root, name);

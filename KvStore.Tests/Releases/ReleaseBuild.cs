@@ -5,15 +5,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Releases;
 
-/// <summary>The kvd of a released commit. It is built from the repository's history, and kept under out/releases.</summary>
+/// <summary>The kvd of the newest release. It is built from the git history, and kept under out/releases.</summary>
 internal sealed class ReleaseBuild
 {
     private const int UnknownCommit = 3;
 
-    public ReleaseBuild(string commit)
+    public ReleaseBuild()
     {
-        (commit == Release.Newest || TestContext.CurrentContext.Test.AllCategories().Contains(OldReleaseAttribute.Category))
-            .ShouldBeTrue("CI compiles only the newest release: mark this test [OldRelease]");
+        const string commit = Release.Newest;
         var build = new ProcessRunner(Path.Combine(SourceFiles.Root, "KvStore.Tests/Releases/build.sh"), commit).Run();
         if (build.ExitCode == UnknownCommit)
             Assert.Ignore($"the git history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");

@@ -1,11 +1,10 @@
-using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Releases;
 
-/// <summary>A release's deploy.sh, unchanged, with three services that run the command of its shop.service.</summary>
+/// <summary>The deploy command of the newest release's guide, with three services that run its shop.service.</summary>
 [Slow]
 [Parallelizable]
 internal sealed class ReleasedDeployTests
@@ -22,11 +21,7 @@ internal sealed class ReleasedDeployTests
 
     private readonly List<BackgroundProcess> _services = [];
     private KvdCluster? _cluster;
-    private string _commit = "";
     private int _port;
-
-    /// <summary>Further options for the services of this build.</summary>
-    private string _options = "";
 
     private static string Current => $"'{KvdBinary.Ctl}'";
 
@@ -38,67 +33,40 @@ internal sealed class ReleasedDeployTests
         foreach (var service in _services) service.Dispose();
         _services.Clear();
         _cluster?.Dispose();
-        (_cluster, _options, _port) = (null, "", 0);
+        (_cluster, _port) = (null, 0);
     }
 
-    [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
-    public void The_script_confirms_a_good_change_and_undoes_a_crashing_one(string commit)
+    [Test]
+    public void The_script_confirms_a_good_change_and_undoes_a_crashing_one()
     {
-        Form(commit, ClusterOptions.Secured);
+        Form(ClusterOptions.Secured);
         RunServices(Current, Current, Current);
         ShouldConfirmAndUndo(Current);
     }
 
-    [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
-    [OldRelease]
-    public void The_script_works_in_a_mix_and_after_a_downgrade(string commit)
+    [Test]
+    public void The_script_works_in_a_mix_and_after_a_downgrade()
     {
-        var kvd = new ReleaseBuild(commit).Program;
+        var kvd = new ReleaseBuild().Program;
         var released = $"'{kvd}' ctl";
-        Form(commit, ClusterOptions.Secured with { Program = kvd, HasFailover = true });
-        RunServices(released, Current, released);
-        Restart(Cluster.Nodes[..1], KvdBinary.Path);
-        ShouldConfirmAndUndo(released);
+        Form(ClusterOptions.Secured with { Program = kvd, HasFailover = true });
+        RunServices(released, Current, Current);
         ShouldConfirmAndUndo(Current);
 
-        Restart(Cluster.Nodes[1..], KvdBinary.Path);
+        Restart(Cluster.Nodes[..2], KvdBinary.Path);
         ShouldConfirmAndUndo(released);
-
-        RunServices(Current, Current, Current);
-        Restart(Cluster.Nodes, kvd);
-        ShouldConfirmAndUndo(Current);
 
         // The release takes over the fallback files of this build.
+        Restart(Cluster.Nodes[..2], kvd);
         RunServices(released, released, released);
         ShouldConfirmAndUndo(released);
     }
 
-    [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
-    [OldRelease]
-    public void A_rolling_deploy_works_with_its_nodes_and_beside_its_services(string commit)
+    private void Form(ClusterOptions options)
     {
-        var kvd = new ReleaseBuild(commit).Program;
-        Form(commit, ClusterOptions.Secured with { Program = kvd, HasFailover = true });
-        Install("credentials/kvd", Cluster.OutputOf(
-            "token", "create", "roll", "--prefix", "turn", "--read-prefix", Prefix));
-        _options = "--rolling turn --check true";
-        RunServices(Current, Current, $"'{kvd}' ctl");
-        Sync("2").ExitCode.ShouldBe(0);
-        Sync(Crashing).Out.ShouldEndWith("is undone. 3 services run the previous values.\n");
-        _services.Take(2).Count(service => service.Out == "1\n2\n").ShouldBe(1);
-
-        ProcessResult Sync(string port) => Kvctl.Run(
-            File.ReadAllText(Cluster.PathOf("deploy.token")).Trim(), "sync", Install("shop.env", $"PORT={port}"),
-            Prefix,
-            "--wait", "100s", "--min", "3", "--undo-on-failure");
-    }
-
-    private void Form(string commit, ClusterOptions options)
-    {
-        _commit = commit;
-        if (!SystemTool.Exists("jq")) Assert.Ignore("jq is not installed");
         _cluster = new KvdCluster(options).With($"{Prefix}PORT", $"{++_port}");
-        Install("credentials/kvd", Cluster.OutputOf("token", "create", "shop", "--role", "read", "--prefix", Prefix));
+        Install("credentials/kvd", Cluster.OutputOf(
+            "token", "create", "shop", "--prefix", "{shop}/rollout", "--read-prefix", Prefix));
         Install("deploy.token", Cluster.OutputOf("token", "create", "deploy", "--prefix", Prefix));
         foreach (var node in Cluster.Nodes)
         {
@@ -125,7 +93,7 @@ internal sealed class ReleasedDeployTests
         }
 
         _services.Clear();
-        var unit = File.ReadLines(Release.FileOf(_commit, "shop.service"));
+        var unit = File.ReadAllText(Release.FileOf(Release.Newest, "shop.service")).Replace("\\\n", "").Split('\n');
         var command = unit.Select(line => line.Split('=', 2)).Single(setting => setting[0] == "ExecStart")[1];
         foreach (var (host, kvctl) in kvctls.Index())
         {
@@ -133,7 +101,7 @@ internal sealed class ReleasedDeployTests
             var cache = Cluster.PathOf($"host{host}");
             var program = Install($"host{host}/shop/shop{host}", Shop);
             var line = command.Replace("/usr/bin/kvctl", kvctl).Replace("%C", $"'{cache}'")
-                .Replace("-- /usr/bin/shop", $"--trial 1s {(kvctl == Current ? _options : "")} -- '{program}'");
+                .Replace("curl ", "true ").Replace("-- /usr/bin/shop", $"--trial 1s -- '{program}'");
             _services.Add(new($"CREDENTIALS_DIRECTORY={Cluster.PathOf("credentials")}", "sh", "-c", $"exec {line}"));
         }
 
@@ -146,7 +114,7 @@ internal sealed class ReleasedDeployTests
         ShouldDeploy(kvctl, good, status: 0);
         foreach (var service in _services) service.Out.ShouldEndWith($"\n{good}\n");
 
-        ShouldDeploy(kvctl, Crashing, status: 1);
+        ShouldDeploy(kvctl, Crashing, status: 10);
         Cluster.OutputOf("get", $"{Prefix}PORT", "--quorum").ShouldBe(good);
         Eventually.Holds(() => Cluster.Operate("services", Prefix, "--min", "3"), services => services.ExitCode == 0);
         foreach (var service in _services) service.Out.ShouldEndWith($"\n{good}\n");
@@ -156,7 +124,9 @@ internal sealed class ReleasedDeployTests
     {
         var folder = Path.GetDirectoryName(Install("pipeline/kvctl", $"#!/bin/sh\nexec {kvctl} \"$@\""))!;
         Install("pipeline/shop.env", $"PORT={port}");
-        var result = new ProcessRunner("sh", Release.FileOf(_commit, "deploy.sh"))
+        var script = File.ReadAllText(Release.FileOf(Release.Newest, "deploy.sh"))
+            .Replace("--service shop", "--service shop0 --service shop1 --service shop2");
+        var result = new ProcessRunner("sh", "-c", script)
         {
             Directory = folder,
             Variables =

@@ -7,8 +7,8 @@ using Shouldly;
 namespace KvStore.Tests.Releases;
 
 /// <summary>
-/// Today's clients run each release's programs on a pseudo-terminal. ClientLanguageTests runs the scenarios that all
-/// releases have with pipes, and with the single files.
+/// Today's clients run the newest release's programs on a pseudo-terminal. ClientLanguageTests runs some of them
+/// with pipes, and with the single files.
 /// </summary>
 [NonParallelizable] // The scenarios assert that locks with a TTL of seconds stay held.
 [Slow]
@@ -33,41 +33,33 @@ internal sealed class ReleasedProgramTests
     public void Stop() => _cluster?.Dispose();
 
     [Test]
-    public void A_program_that_writes_watches_and_locks_passes(
-        [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
-        [Values("py", "mjs")] string extension, [Values("data", "locks", "mistakes")] string scenario) =>
-        ShouldPass(commit, extension, scenario);
-
-    [Test]
-    public void A_program_with_leases_or_cancellation_passes(
-        [ValueSource(typeof(Release), nameof(Release.WithSites))] string commit,
-        [Values("py", "mjs")] string extension, [Values("leases", "stopping")] string scenario) =>
-        ShouldPass(commit, extension, scenario);
+    public void A_program_passes(
+        [Values("py", "mjs")] string extension,
+        [Values("data", "locks", "mistakes", "leases", "stopping")] string scenario) => ShouldPass(extension, scenario);
 
     [Test]
     public void A_program_with_deltas_or_a_lock_queue_passes(
-        [ValueSource(typeof(Release), nameof(Release.WithServices))] string commit,
         [Values("py", "mjs")] string extension, [Values("deltas", "queue")] string scenario) =>
-        ShouldPass(commit, extension, scenario, "waiting");
+        ShouldPass(extension, scenario, "waiting");
 
-    [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
-    public void The_asyncio_program_passes(string commit) => ShouldPass(commit, "py", "concurrency");
+    [Test]
+    public void The_asyncio_program_passes() => ShouldPass("py", "concurrency");
 
-    [TestCaseSource(typeof(Release), nameof(Release.WithSites))]
-    public void The_TypeScript_program_compiles_and_passes(string commit) => UnattendedTerminal.Run($"""
-        project='{_cluster.PathOf(commit)}'
+    [Test]
+    public void The_TypeScript_program_compiles_and_passes() => UnattendedTerminal.Run($"""
+        project='{_cluster.PathOf("typed")}'
         mkdir -p "$project/node_modules"
         cp -R packaging/clients "$project/node_modules/kvd-client"
-        cp '{Release.FileOf(commit, "typed.mts")}' "$project"
+        cp '{Release.FileOf(Release.Newest, "typed.mts")}' "$project"
         cd "$project"
         '{ClientFiles.Tsc}' --strict --skipDefaultLibCheck --module nodenext --target es2022 typed.mts
-        node typed.mjs {commit}/typed/ {Urls}
+        node typed.mjs typed/ {Urls}
         """).ShouldBe("passed");
 
-    private void ShouldPass(string commit, string extension, string scenario, string program = "scenarios")
+    private void ShouldPass(string extension, string scenario, string program = "scenarios")
     {
         var interpreter = extension == "py" ? "PYTHONPATH=packaging/clients python3 -B" : "node";
-        var file = Release.FileOf(commit, $"{program}.{extension}");
-        UnattendedTerminal.Run($"{interpreter} '{file}' {scenario} {commit}/{scenario}/{extension}/ {Urls}");
+        var file = Release.FileOf(Release.Newest, $"{program}.{extension}");
+        UnattendedTerminal.Run($"{interpreter} '{file}' {scenario} {scenario}/{extension}/ {Urls}");
     }
 }

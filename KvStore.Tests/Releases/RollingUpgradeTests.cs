@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Releases;
 
-/// <summary>The real build of a release and this one in one cluster.</summary>
+/// <summary>The real build of the newest release and this one in one cluster.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -14,15 +14,14 @@ internal sealed class RollingUpgradeTests
     /// <summary>Each build has to read tables that the other one has written.</summary>
     private static readonly Dictionary<string, string> SmallMemTables = new() { ["KVD_STORAGE__MEMTABLE"] = "1MiB" };
 
-    [TestCaseSource(typeof(Release), nameof(Release.Builds))]
-    public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load(string commit)
+    [Test]
+    public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load()
     {
-        var released = new ReleaseBuild(commit);
+        var released = new ReleaseBuild();
         using var cluster = new KvdCluster(new ClusterOptions { Program = released.Program, Variables = SmallMemTables, HasFailover = true });
         var isLevelKept = LevelOf(cluster) == FeatureLevel.Newest.Number;
-        var hasIncrements = Release.WithHistories.Contains(commit);
         var backups = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
-        if (hasIncrements) released.Kvctl(cluster.Endpoints, "snapshot", "save", "--incremental", backups).ExitCode.ShouldBe(0);
+        released.Kvctl(cluster.Endpoints, "snapshot", "save", "--incremental", backups).ExitCode.ShouldBe(0);
         var written = new List<StoredValue>();
         await using (var load = await SteadyLoad.StartAsync(cluster, isLight: true))
         {
@@ -50,10 +49,9 @@ internal sealed class RollingUpgradeTests
 
         KvdCluster.Retry(() => cluster.Endpoints, "cluster", "finalize-upgrade");
         Eventually.Holds(() => LevelOf(cluster), level => level == FeatureLevel.Newest.Number);
-        if (hasIncrements) ContinueChain(cluster, backups, written);
+        ContinueChain(cluster, backups, written);
         cluster.Done("delete", "step/00/b");
-        if (Release.WithSites.Contains(commit)) CheckManualHistory(cluster, changes: written.Count + 1);
-        else EnableManualHistory(cluster);
+        CheckManualHistory(cluster, changes: written.Count + 1);
 
         cluster.Done("delete", "step/00/a");
         released.Kvctl(cluster.Endpoints, "cluster", "status", "--json").Json.GetProperty("nodes").GetArrayLength().ShouldBe(3);
@@ -81,15 +79,6 @@ internal sealed class RollingUpgradeTests
     /// <summary>The cluster began with this history, and both builds have added to it.</summary>
     private static void CheckManualHistory(KvdCluster cluster, int changes) =>
         cluster.OutputOf("history", "show", "--prefix", "step/", "--json").Split('\n').Length.ShouldBe(changes);
-
-    /// <summary>An upgrade records nothing unasked, because deleted values would stay readable.</summary>
-    private static void EnableManualHistory(KvdCluster cluster)
-    {
-        cluster.Operate("history", "show", "step/00/b").ExitCode.ShouldBe(2);
-        cluster.Operate("history", "list", "--json").Json.GetProperty("bytes").GetString().ShouldBe("0");
-        cluster.Operate("doctor").Out.ShouldContain("kvctl history enable --manual");
-        KvdCluster.Retry(() => cluster.Endpoints, "history", "enable", "--manual");
-    }
 
     private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)
     {

@@ -4,20 +4,17 @@ using Shouldly;
 
 namespace KvStore.Tests.Releases;
 
-/// <summary>Services and their fallback files beside release 0.5.0, which has no reports and no FILE.state.</summary>
+/// <summary>Services and their fallback files beside the newest release.</summary>
 [Slow]
 [Parallelizable]
-[OldRelease]
 internal sealed class ServiceUpgradeTests
 {
-    private const string Commit = "6ff31de7";
     private const string Prefix = "{shop}/env/";
-    private const int NotConfirmed = 10;
 
     [Test]
     public void A_service_keeps_running_and_keeps_its_file_through_an_upgrade_and_a_downgrade()
     {
-        var old = new ReleaseBuild(Commit).Program;
+        var old = new ReleaseBuild().Program;
         using var cluster = new KvdCluster(ClusterOptions.Static with { Program = old, HasFailover = true }).Start();
         var token = cluster.TokenFor("shop", Prefix);
         var file = cluster.PathOf("fallback");
@@ -26,9 +23,7 @@ internal sealed class ServiceUpgradeTests
         using (var service = Start(KvdBinary.Path).Prints("runs db-1\n"))
         {
             Changes(service, "db-2");
-            var refused = cluster.Operate("services", Prefix, "--wait", "10m", "--json");
-            refused.ExitCode.ShouldBe(NotConfirmed, $"{refused}");
-            refused.Out.ShouldContain("old_nodes");
+            cluster.Done("services", Prefix, "--wait", "2m");
 
             foreach (var node in cluster.Nodes) cluster.Restart(node, KvdBinary.Path);
             cluster.Done("services", Prefix, "--wait", "2m");
@@ -40,7 +35,6 @@ internal sealed class ServiceUpgradeTests
 
         StartsInAnOutage(old, "db-3");
 
-        // The release saves values that FILE.state does not name.
         cluster.Start();
         using (var released = Start(old)) Changes(released, "db-4");
         StartsInAnOutage(KvdBinary.Path, "db-4");

@@ -1,9 +1,8 @@
 #!/bin/sh
-# What the scripts of each release's users do. A release adds a section, and the earlier sections never change.
-# usage: everyday.sh LEVEL    Runs the sections up to that feature level, in an empty directory.
+# What the scripts of the newest release's users do. Change a line only as the changelog tells those users to.
+# usage: everyday.sh    Run it in an empty directory.
 # KVCTL_ENDPOINTS is the local socket of a new secured cluster.
 set -eux
-level=$1
 has() { [ "$(kvctl get --quorum "$1")" = "$2" ]; }
 exits() {
   expected=$1 status=0
@@ -12,32 +11,27 @@ exits() {
   [ "$status" = "$expected" ]
 }
 lacks() { exits 3 kvctl get --quorum "$1"; }
-section() { [ "$level" -ge "$1" ] || exit 0; }
-# Before 0.5.0, these commands ignored the variable.
-token() { kvctl --endpoints "$KVCTL_ENDPOINTS" token "$@"; }
 
-section 1
 kvctl put version 1
 answer=$(kvctl put version 2 --json)
 [ -n "$answer" ]
 exits 4 kvctl put version 3 --if-absent
 has version 2
 seq 60000 > large
-kvctl put list @large
-kvctl put list @large
+kvctl put list - < large
+kvctl put list - < large
 kvctl delete list
 lacks list
 seq 5000 | awk '{ printf "{\"key\":\"catalog/%d\",\"value\":\"%060d\"}\n", $1, $1 }' > catalog.jsonl
 kvctl import catalog.jsonl
 kvctl import catalog.jsonl
 [ "$(kvctl scan catalog/ --quorum --keys-only | wc -l)" = 5000 ]
-token create ci > ci.token
+kvctl token create ci > ci.token
 kvctl snapshot save saved.snapshot
 kvctl delete version
 kvctl snapshot restore saved.snapshot --merge
 has version 2
 
-section 2
 echo A=2 > app.env
 kvctl put env/A 1 -q
 kvctl lock deploy -- kvctl import app.env --format env --prefix env/
@@ -51,16 +45,15 @@ lacks catalog/1
 kvctl put version 3
 kvctl snapshot restore saved.snapshot --prefix version --overwrite
 has version 2
-token create reader > reader.token
+kvctl token create reader > reader.token
 mkfifo events
 kvctl --token-file reader.token watch version > events 2>&1 &
 {
   read -r _
-  token revoke reader
+  kvctl token revoke reader
   kill $! 2> /dev/null || true
 } < events
 
-section 3
 kvctl history enable config/
 mkdir config
 printf 1 > config/a
@@ -72,7 +65,6 @@ kvctl rollback config/a
 has config/a 2
 kvctl history purge config/a
 
-section 4
 kvctl --token-file ci.token put version 4 -q
 kvctl rollback version
 has version 2
@@ -84,14 +76,12 @@ kvctl sync config unrecorded/
 has unrecorded/a 3
 kvctl delete version
 
-section 5
 kvctl put version 6 --yes
 kvctl copy config/ staging/ --yes
 has staging/a 2
-token update ci --prefix staging/
-token revoke ci --yes
+kvctl token update ci --prefix staging/
+kvctl token revoke ci --yes
 
-section 6
 printf 4 > config/b
 kvctl sync config config/
 kvctl copy config/ preview/ --only b
@@ -100,10 +90,12 @@ kvctl put preview/b 5
 kvctl copy config/ preview/ --if-absent
 has preview/a 3
 has preview/b 5
-token create deploy --prefix staging/ > deploy.token
-token update deploy --add-prefix preview/ --add-read-prefix config/
-token revoke deploy
+kvctl token create deploy --prefix staging/ > deploy.token
+kvctl token update deploy --add-prefix preview/ --add-read-prefix config/
+kvctl token revoke deploy
 kvctl snapshot restore saved.snapshot --only-token ci --plan
 kvctl exec --env preview/ --restart-on-change --trial 100ms -- true
 exits 10 kvctl services unused/ --min 3 --ignore-lost --json > services.json
 grep -q '"confirmed":false' services.json
+kvctl exec --env preview/ --restart-on-change --rolling turn --check true --trial 100ms -- true
+exits 10 kvctl services unused/ --service shop

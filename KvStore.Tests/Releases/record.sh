@@ -25,9 +25,10 @@ copy_from_guide() {
     { block = block $0 "\n"; if ($0 == comment) found = 1 }' > "$target/$2"
   test -s "$target/$2"
 }
-copy_from_guide keep-configuration-in-git.md deploy.sh
 copy_from_guide configure-a-service.md shop.service
-chmod +x "$target/deploy.sh"
+git -C "$target" show "$1:docs/how-to/deploy-a-change.md" |
+  sed -n 's/^\$ kvctl sync /kvctl sync /p' > "$target/deploy.sh"
+test -s "$target/deploy.sh"
 
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
@@ -232,7 +233,7 @@ surface() {
   done
 }
 
-repair_n6() { ctl cluster repair && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'; }
+repair_n6() { ctl cluster rebuild && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'; }
 
 n6_is_stale() { [[ $(grep -c 'keeps its stale replica' n6.log) == 8 ]]; }
 
@@ -282,11 +283,16 @@ write_fallback_files() {
   command+=(--fallback shop.fallback)
   put '{shop}/saved/PORT' proven
   ctl token create shop --role read --prefix '{shop}/saved/' > shop.txt
-  "${command[@]}" --restart-on-change --trial 100ms -- sleep 2
+  # A program that ends by itself leaves no FILE.command.
+  "${command[@]}" --restart-on-change --trial 100ms -- sleep 60 &
+  pids[4]=$!
+  await test -s shop.fallback.command
+  stop 4 TERM
   put '{shop}/saved/PORT' untried
   "${command[@]}" -- true
   test -s shop.fallback.state
   test -s shop.fallback.untried
+  test -s shop.fallback.command
 }
 
 # Each service reaches the state of its name. "outdated" reports "current", but for records that have changed since.
@@ -341,7 +347,7 @@ record_services() {
   write_fallback_files
   for node in 1 2 3; do stop "$node" KILL; done
   cp frames.txt services.json "$target"
-  pack services.tar.gz n{1..3} shop.{txt,fallback,fallback.state,fallback.untried}
+  pack services.tar.gz n{1..3} shop.{txt,fallback,fallback.state,fallback.untried,fallback.command}
 }
 
 for node in 1 2 3; do start "$node"; done

@@ -5,4 +5,4 @@ export { Client } from "./lib/api.mjs";
 export { KvdError } from "./lib/errors.mjs";
 export { KvdRecord } from "./lib/records.mjs";
 
-export const version = "0.7.0";
+export const version = "0.8.0";

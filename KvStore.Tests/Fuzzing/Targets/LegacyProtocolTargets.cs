@@ -3,7 +3,6 @@ using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Legacy;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Daemon.Listeners;
 using KvStore.Tests.Protocol.Messages;
 
 namespace KvStore.Tests.Fuzzing.Targets;

@@ -104,12 +104,11 @@ internal sealed class ClientLanguageTests
 
     [Test]
     public void A_program_for_the_client_of_a_release_passes_with_the_single_file(
-        [ValueSource(typeof(Release), nameof(Release.WithHistories))] string commit,
         [Values("python3", "node")] string language, [Values("data", "locks", "mistakes")] string scenario)
     {
         var folder =
-            Path.GetRelativePath(SourceFiles.Root, Path.GetDirectoryName(Release.FileOf(commit, "scenarios"))!);
-        using var program = RunCopied(language, scenario, $"{commit}/{scenario}/{language}/", folder);
+            Path.GetRelativePath(SourceFiles.Root, Path.GetDirectoryName(Release.FileOf(Release.Newest, "scenarios"))!);
+        using var program = RunCopied(language, scenario, $"released/{scenario}/{language}/", folder);
         OutputOf(program);
     }
 

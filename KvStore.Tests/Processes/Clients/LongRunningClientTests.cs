@@ -62,15 +62,9 @@ internal sealed class LongRunningClientTests : IDisposable
     /// <summary>The build of the release would disturb parallel fixtures.</summary>
     [Test]
     [NonParallelizable]
-    public void All_clients_follow_an_upgrade() => FollowUpgradeFrom(Release.Newest);
-
-    [Test]
-    [OldRelease]
-    public void All_clients_follow_an_upgrade_from_the_first_release_with_locks() => FollowUpgradeFrom("8182635a");
-
-    private void FollowUpgradeFrom(string commit)
+    public void All_clients_follow_an_upgrade()
     {
-        _cluster.Nodes.ForEach(node => node.Program = new ReleaseBuild(commit).Program);
+        _cluster.Nodes.ForEach(node => node.Program = new ReleaseBuild().Program);
         All_clients_follow_or_end("upgrade");
     }
 

@@ -1,4 +1,5 @@
 using KvStore.Tests.Processes;
+using KvStore.Tests.Releases;
 using KvStore.Tests.Tidy;
 
 namespace KvStore.Tests.Qualification.Hosts;
@@ -12,8 +13,8 @@ internal sealed class BootPart : IPart
 
     private static string Prepared => Path.Combine(SourceFiles.Root, "out/qualify/boot");
 
-    /// <summary>The programs and the package of 0.4.0, which prepare.sh builds.</summary>
-    private static string Released => Path.Combine(Prepared, "131f7b03");
+    /// <summary>The programs and the package of the newest release, which prepare.sh builds.</summary>
+    private static string Released => Path.Combine(Prepared, Release.Newest);
 
     public TimeSpan TimeLimit => TimeSpan.FromMinutes(45);
 
@@ -32,10 +33,7 @@ internal sealed class BootPart : IPart
         checks.Summary = $"{writes.Count} acknowledged writes across an upgrade, a reboot and a power cut";
     }
 
-    /// <summary>
-    /// Returns the files that all nodes share. The long timeout suits an emulated processor. With a heartbeat of a
-    /// second, a node of 0.4.0 may report for ever that it is starting.
-    /// </summary>
+    /// <summary>Returns the files that all nodes share. The long timeout suits an emulated processor.</summary>
     private static string[] Configure(string directory, GuestPeer first, GuestPeer second)
     {
         var (settings, secret) = ($"{directory}/kvd.conf", $"{directory}/cluster.secret");
@@ -62,7 +60,7 @@ internal sealed class BootPart : IPart
             guest.PowerOn();
             checks.Log($"booted {guest.Run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -r)")}");
             guest.Run("dpkg -i /srv/kvd.deb");
-            RequireUnit("the package of 0.4.0 starts its unit", $"{Released}/kvd");
+            RequireUnit("the released package starts its unit", $"{Released}/kvd");
             guest.Run("""
                 install -g kvd -m 640 /srv/cluster.secret /etc/kvd
                 cp /srv/kvd.conf /etc/kvd
@@ -77,7 +75,7 @@ internal sealed class BootPart : IPart
         public async Task UpgradeAsync(AcknowledgedWrites writes)
         {
             await writes.WriteAsync(100);
-            await writes.CheckReplicaAsync("0.4.0 stores the writes", GuestEndpoint);
+            await writes.CheckReplicaAsync("the release stores the writes", GuestEndpoint);
             var offset = guest.Log.Length;
             guest.Run("dpkg --force-confold -i /srv/current.deb");
             checks.Log("installed the current package");

@@ -57,15 +57,16 @@ build_package() {
   mv "$file" "$3"
 }
 
-# released_package COMMIT: out/qualify/boot/COMMIT/{kvd,kvctl,kvd.deb}, with that commit's own packaging.
+# out/qualify/boot/COMMIT/{kvd,kvctl,kvd.deb} of the newest release, with its own packaging.
 released_package() (
-  target=$PWD/out/qualify/boot/$1
+  commit=$(sed -n 's/.* Newest = "\(.*\)";/\1/p' KvStore.Tests/Releases/Release.cs)
+  target=$PWD/out/qualify/boot/$commit
   if [[ -f $target/kvd.deb ]]; then return; fi
-  git cat-file -e "$1" || fail "the git history lacks $1; in a shallow clone, run 'git fetch --unshallow'"
+  git cat-file -e "$commit" || fail "the git history lacks $commit; in a shallow clone, run 'git fetch --unshallow'"
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
-  KvStore.Tests/Releases/extract.sh "$1" "$sources"
-  phase "building the release $1" publish_programs "$sources" linux-x64 "$target" @KvStore.Tests/unchecked.rsp
+  KvStore.Tests/Releases/extract.sh "$commit" "$sources"
+  phase "building the release $commit" publish_programs "$sources" linux-x64 "$target" @KvStore.Tests/unchecked.rsp
   build_package "$sources" "$target/kvd" "$target/kvd.deb"
 )
 
@@ -84,6 +85,6 @@ prepare_boot() {
   need_package_tools
   need git git
   guest_tree
-  released_package 131f7b03
+  released_package
   build_package . out/kvd out/qualify/boot/current.deb
 }

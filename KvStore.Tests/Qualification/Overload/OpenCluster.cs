@@ -38,20 +38,12 @@ internal sealed class OpenCluster(KvdCluster cluster, EmulatedHosts? hosts) : ID
 
     public ProcessResult Status() => cluster.Operate("cluster", "status");
 
-    public Task<bool> IsBalancedAsync() => cluster.IsBalancedAsync();
-
-    public void Restart()
-    {
-        cluster.Nodes.ForEach(node => node.Stop());
-        KvdProcess.Start(cluster.Nodes);
-    }
-
     /// <summary>Waits for health and balance, and for up to ten seconds until the flushes have ended.</summary>
-    public async Task RestAsync(CancellationToken stop, bool awaitsBalance = true)
+    public async Task RestAsync(CancellationToken stop)
     {
         const double intervalSeconds = 0.25, idleShare = 0.1;
         cluster.Done("cluster", "status", "--wait", "90s");
-        if (awaitsBalance) await cluster.WaitForBalanceAsync();
+        await cluster.WaitForBalanceAsync();
         using var samples = new PeriodicTimer(TimeSpan.FromSeconds(intervalSeconds));
         for (var waited = 0.0; waited < 10; waited += intervalSeconds)
         {

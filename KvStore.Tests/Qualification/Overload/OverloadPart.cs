@@ -3,6 +3,7 @@ using KvStore.Bench.Emulation;
 using KvStore.Bench.Reports;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Releases;
 
 namespace KvStore.Tests.Qualification.Overload;
 
@@ -22,9 +23,9 @@ internal sealed class OverloadPart : IPart
 
     public TimeSpan TimeLimit => TimeSpan.FromMinutes(50);
 
-    /// <summary>The native kvd of 0.4.0, which had no admission control.</summary>
+    /// <summary>The native kvd of the newest release.</summary>
     private static string Baseline => Path.GetFullPath(
-        Environment.GetEnvironmentVariable("KVD_BASELINE") ?? $"{QualifyCommand.Output}/boot/131f7b03/kvd");
+        Environment.GetEnvironmentVariable("KVD_BASELINE") ?? $"{QualifyCommand.Output}/boot/{Release.Newest}/kvd");
 
     public async Task RunAsync(Checks checks, string directory, CancellationToken stop)
     {
@@ -102,6 +103,6 @@ internal sealed class OverloadPart : IPart
         var median = Statistics.Median(ratios);
         checks.Check(
             $"the median burst takes at most {MaxBurstRatio} of the time ({median:F2})", median <= MaxBurstRatio);
-        _summary.Add($"bursts take {median:F2} of the time of 0.4.0");
+        _summary.Add($"bursts take {median:F2} of the time of the release");
     }
 }

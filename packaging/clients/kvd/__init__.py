@@ -8,7 +8,7 @@ from .errors import KvdError, _InvalidArgument
 from .leases import AsyncLease, AsyncLock, AsyncRegistration, Lease, Lock, Registration
 from .records import Add, Check, Delete, Operation, Put, Record, Records
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 __all__ = ["Add", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncRegistration", "Check", "Client", "Delete",
            "KvdError", "Lease", "Lock", "Operation", "Put", "Record", "Records", "Registration"]
 

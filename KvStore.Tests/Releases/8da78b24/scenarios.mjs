@@ -1,12 +1,16 @@
 // The scenarios of ClientLanguageTests. Arguments: the scenario, a key prefix, and the URLs.
+// ClientStringTests passes only a dead URL, and has the connection string in the environment.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { inspect } from "node:util";
-import { Client } from "../../../packaging/clients/kvd.mjs";
+import { Client, KvdError } from "../../../packaging/clients/kvd.mjs";
 
 const [scenario, prefix, ...urls] = process.argv.slice(2);
-const kv = new Client(urls, { timeoutMs: 60_000 });
+const cluster = urls.length > 1 ? urls : undefined;
+// The tests choose the first URL: a dead one, or that of a primary.
+if (cluster) Math.random = () => 0.5;
+const kv = new Client(cluster, { timeoutMs: 60_000 });
 
 async function ready() {
   console.log("ready");
@@ -60,7 +64,7 @@ async function data() {
 
   const alone = new Client([urls[0]], { timeoutMs: 1000 });
   await assert.rejects(alone.put(key, "v"), { code: "unreachable", outcome: "not_applied" });
-  await assert.rejects(new Client([`${urls[1]}/wrong`]).get(key), { name: "KvdError", outcome: null });
+  if (cluster) await assert.rejects(new Client([`${urls[1]}/wrong`]).get(key), { name: "KvdError", outcome: null });
 }
 
 async function locks() {
@@ -133,6 +137,15 @@ async function stopping() {
   });
   const all = await Promise.all(Array.from({ length: 1000 }, () => kv.get(key)));
   assert(all.every(record => record === null));
+  // Streams cancel through the iterator. No key changes, so a wait that went on would never end.
+  for (const end of [watch => watch.return(), watch => assert.rejects(watch.throw(new Error("end")), /end/)]) {
+    const watch = kv.watch(`${prefix}idle`, { signal: new AbortController().signal });
+    await watch.next();
+    const [waiting] = [watch.next(), await kv.get(key)];
+    await end(watch);
+    assert.deepEqual([(await waiting).done, (await watch.next()).done], [true, true]);
+  }
+  assert.equal(new KvdError("code").code, "code");
 }
 
 async function mistakes() {
@@ -170,13 +183,20 @@ async function mistakes() {
   ];
   await Promise.all(calls.map(call => assert.rejects(call, TypeError)));
   await assert.rejects(kv.lock(key, assert.fail), { code: "condition_failed", message: /not a lock/ });
-  const distrusting = new Client([urls[1].replace("http", "https")], { timeoutMs: 3000 });
-  await assert.rejects(distrusting.put(key, "v"), { outcome: "not_applied", message: /NODE_EXTRA_CA_CERTS/ });
+  if (cluster) {
+    const distrusting = new Client([urls[1].replace("http", "https")], { timeoutMs: 3000 });
+    await assert.rejects(distrusting.put(key, "v"), { outcome: "not_applied", message: /NODE_EXTRA_CA_CERTS/ });
+  } else {
+    const host = process.env.KVCTL_ENDPOINTS.split(",")[1];
+    for (const scheme of ["http", "https"]) {
+      await assert.rejects(new Client([`${scheme}://${host}`], { timeoutMs: 2000 }).get(key), /usually 7402/);
+    }
+  }
   assert.equal((await kv.get(key)).text, "1");
   assert(!(await kv.scan("").next()).done);
 
   const hides = advice => error => advice.test(error.message) && !inspect(error).includes("SECRET");
-  assert.throws(() => new Client([urls[1], "http://shop:SECRET@127.0.0.1:1"]), hides(/token/));
+  assert.throws(() => new Client([urls[0], "http://shop:SECRET@127.0.0.1:1"]), hides(/token/));
   assert.throws(() => new Client(["http://shop:SECRET/a@127.0.0.1:1"]), hides(/such as/));
   assert.throws(() => new Client(urls, { token: "SECRET\nmore" }), hides(/one line/));
 
@@ -185,18 +205,52 @@ async function mistakes() {
   assert.deepEqual([...(await kv.watch(`${prefix}odd/`).next()).value.keys()], keys);
 }
 
+/** The test rotates the connection string, and ends the old one. */
+async function retired() {
+  await kv.lock(prefix, async held => {
+    const watch = kv.watch(`${prefix}none`);
+    await watch.next();
+    await Promise.all([ready(), assert.rejects(watch.next(), { code: "unauthorized" })]);
+    if (!held.lost.aborted) await once(held.lost, "abort");
+  });
+  await assert.rejects(kv.get(prefix), /kvctl token/);
+}
+
+/** The test stops two nodes, and starts them after the second line. */
+async function stale() {
+  const next = async items => (await items.next()).value;
+  const options = { staleOk: true };
+  const keys = Array.from({ length: 20 }, (_, number) => prefix + number);
+  for (const key of keys) await kv.put(key, "v");
+  assert(!(await next(kv.watch(prefix, options))).stale && !(await kv.get(keys[0], options)).stale);
+  await ready();
+  const watch = kv.watch(prefix, options);
+  const first = await next(watch);
+  assert(first.stale && first.size === 20 && (await next(kv.watch(`${prefix}none`, options))).stale);
+  const { key } = (await kv.getMany(keys, options)).find(record => record.stale);
+  assert((await kv.get(key, options)).stale && (await next(kv.scan(prefix, options))).stale);
+  await assert.rejects(new Client(cluster, { timeoutMs: 3000 }).get(key), { code: /no_quorum|deadline_exceeded/ });
+  console.log("stale");
+  const current = await next(watch);
+  assert(current.size === 20 && !current.stale && !current.get(key).stale);
+}
+
 async function outage() {
-  const impatient = new Client(urls, { timeoutMs: 500 });
+  const impatient = new Client(cluster, { timeoutMs: 500 });
   let start;
   await kv.lock(`${prefix}other`, () => impatient.lock(prefix, async held => {
+    // With TLS, only an open connection carries a request to a node that hangs. No renewal takes this one.
+    const writer = new Client(cluster, { timeoutMs: 2000 });
+    await writer.get(prefix);
     await ready();
-    await assert.rejects(impatient.put(`${prefix}k`, "v"), { outcome: "unknown" });
+    await assert.rejects(writer.put(`${prefix}k`, "v"), { outcome: "unknown" });
     if (!held.lost.aborted) await once(held.lost, "abort");
     start = performance.now();
-    await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code: "connection_lost" });
+    const code = cluster ? "connection_lost" : /connection_lost|unreachable/;
+    await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code });
   }, { ttlMs: 3000 }));
   // The wait may take 1.5 s, and the releases 0.5 s and 2 s. The rest is for a busy machine.
   assert(performance.now() - start < 6000);
 }
 
-await { orders, data, locks, leases, stopping, mistakes, outage }[scenario]();
+await { orders, data, locks, leases, stopping, mistakes, retired, stale, outage }[scenario]();

@@ -1,4 +1,4 @@
-// Uses each type and method of the Node client of 0.4.0. Arguments: a key prefix, and the URLs.
+// Uses each type and method of the Node client of 0.7.0. Arguments: a key prefix, and the URLs.
 
 import { Client, KvdError, KvdRecord, version } from "kvd-client";
 import type * as kvd from "kvd-client";
@@ -46,6 +46,15 @@ let scanned = "";
 for await (const each of kv.scan(prefix, abortable)) scanned += each.text;
 same<string>(scanned, "ab3");
 for await (const records of kv.watch(prefix, abortable)) if (records.get(`${key}n`)?.text === "3") break;
+
+const staleOk: kvd.ReadOptions = { staleOk: true, ...abortable };
+same<boolean | undefined>((await kv.get(key, staleOk))?.stale, false);
+same<number>((await kv.getMany([key], staleOk)).length, 1);
+for await (const each of kv.scan(key, staleOk)) same<boolean>(each.key.startsWith(key), true);
+const watched: AsyncGenerator<kvd.Records, void> = kv.watch(prefix, staleOk);
+for await (const records of watched) if (!records.stale) break;
+same<boolean | undefined>(new KvdRecord(key, record.value, revision, null, true).stale, true);
+export const connect = (text?: string): Client => text === undefined ? new Client() : new Client(text);
 
 const leased: kvd.LeaseOptions = { ttlMs: 60_000, ...abortable };
 const locked: kvd.LockOptions = { waitMs: 0, ...leased };

@@ -4,20 +4,13 @@ using System.IO.Hashing;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
-using KvStore.Tests.Releases;
-using KvStore.Tests.Tidy;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Listeners;
+namespace KvStore.Tests.Fuzzing.Targets;
 
 /// <summary>Frames as commit f1293fbd wrote them.</summary>
 internal static class LegacyFrames
 {
-    /// <summary>Whole frames by name. Today's <see cref="Protocol.DocumentedExamples"/> has the same messages under the same names.</summary>
-    public static IReadOnlyDictionary<string, byte[]> Recorded { get; } =
-        File.ReadLines(Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases", Release.First, "frames.txt"))
-            .Where(line => line is [not '#', ..]).Select(line => line.Split(' ')).ToDictionary(words => words[0], words => Convert.FromHexString(words[1]));
-
     public static byte[] FrameOf(FrameType type, ulong requestId, byte[] body, bool compress = false)
     {
         var frame = RandomMessages.Bytes(output => FrameWriter.Write(output, type, requestId, body, new FrameOptions(Compress: compress)));

@@ -1,4 +1,4 @@
-// Uses the deltas of watches and the lock queues of 0.6.0. Arguments: the scenario, a key prefix, and the URLs.
+// Uses the deltas of watches and the lock queues of 0.7.0. Arguments: the scenario, a key prefix, and the URLs.
 
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
