@@ -78,8 +78,38 @@ internal sealed class BenchCommand : CtlCommand
         await using var clients = new Clients();
         await clients.ConnectAsync(plan.Connections, context);
         var run = new LoadRun(clients.All, plan, context.Interrupted);
+        int code;
+        bool isClean;
+        try
+        {
+            code = await MeasureAsync(run, plan, plan.Mix.Gets > 0 && !parse.GetValue(_noFill), context);
+        }
+        finally
+        {
+            isClean = await TryCleanUpAsync(run, context);
+        }
+
+        return isClean || code != ExitCode.Done ? code : ExitCode.Partial;
+    }
+
+    private static async Task<bool> TryCleanUpAsync(LoadRun run, CtlContext context)
+    {
+        try
+        {
+            await run.CleanUpAsync();
+            return true;
+        }
+        catch (KvException failure)
+        {
+            context.Warn($"cannot delete the keys of this run: {failure.Message}. Run 'kvctl delete --prefix bench-'");
+            return false;
+        }
+    }
+
+    private static async Task<int> MeasureAsync(LoadRun run, LoadPlan plan, bool fills, CtlContext context)
+    {
         using var progress = new LoadProgress(run, context.Streams);
-        if (plan.Mix.Gets > 0 && !parse.GetValue(_noFill))
+        if (fills)
         {
             context.Say($"preloading {HumanText.Count(plan.Keys)} keys of {plan.ValueSize} bytes (--no-fill skips this)");
             await run.FillAsync();
@@ -88,6 +118,7 @@ internal sealed class BenchCommand : CtlCommand
         var result = await run.MeasureAsync();
         progress.Dispose();
         context.Print(BenchDocument.Json(result), BenchDocument.Text(result));
+        context.Flush();
         if (context.Interrupted.IsCancellationRequested) return ExitCode.Interrupted;
         if (result.Errors.Count == 0) return ExitCode.Done;
         return result.Ops > 0 ? ExitCode.Partial : ExitCode.Unclassified;

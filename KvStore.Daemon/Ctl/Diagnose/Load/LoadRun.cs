@@ -15,9 +15,11 @@ namespace KvStore.Daemon.Ctl.Diagnose.Load;
 internal sealed class LoadRun(IReadOnlyList<KvClient> clients, LoadPlan plan, CancellationToken interrupted)
 {
     private const int FillAtOnce = 64;
+    private const int DeleteAtOnce = 256;
 
     private readonly KeySpace _keys = new(plan.Keys, plan.ValueSize);
     private readonly KeyChooser _chooser = new(plan.Keys, plan.Zipf);
+    private readonly bool[] _isWritten = new bool[plan.Keys];
     private long _done;
 
     /// <summary>The operations of the current phase, fill or measurement, that have succeeded.</summary>
@@ -26,7 +28,7 @@ internal sealed class LoadRun(IReadOnlyList<KvClient> clients, LoadPlan plan, Ca
     /// <summary>Stores every key once, by fast writes.</summary>
     /// <exception cref="KvException">A write was refused.</exception>
     public Task FillAsync() =>
-        LoadGenerator.FillAsync(plan.Keys, FillAtOnce, (loop, key) => PutAsync(loop, _keys[key], WriteOptions.Fast, interrupted), interrupted);
+        LoadGenerator.FillAsync(plan.Keys, FillAtOnce, (loop, key) => PutAsync(loop, key, WriteOptions.Fast, interrupted), interrupted);
 
     /// <summary>Runs the load to its end, or until interrupted.</summary>
     public async Task<BenchResult> MeasureAsync()
@@ -41,10 +43,23 @@ internal sealed class LoadRun(IReadOnlyList<KvClient> clients, LoadPlan plan, Ca
         return new BenchResult(plan, load.Latencies.Count, elapsed, load.Latencies, load.Errors, share);
     }
 
+    /// <summary>Deletes each key that this run may have written, also after an interruption.</summary>
+    /// <exception cref="KvException">A deletion has failed.</exception>
+    public Task CleanUpAsync()
+    {
+        int[] written = [.. Enumerable.Range(0, plan.Keys).Where(key => _isWritten[key])];
+        return LoadGenerator.FillAsync(
+            written.Length, DeleteAtOnce,
+            async (loop, at) => await ClientOf(loop).DeleteAsync(_keys[written[at]], WriteOptions.Strong),
+            CancellationToken.None);
+    }
+
     private ValueTask SendAsync(int loop, ref LoadRandom random)
     {
-        var key = _keys[_chooser.Next(ref random)];
-        return plan.Mix.NextIsGet(ref random) ? GetAsync(loop, key) : PutAsync(loop, key, plan.Write, CancellationToken.None);
+        var key = _chooser.Next(ref random);
+        return plan.Mix.NextIsGet(ref random)
+            ? GetAsync(loop, _keys[key])
+            : PutAsync(loop, key, plan.Write, CancellationToken.None);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
@@ -56,9 +71,10 @@ internal sealed class LoadRun(IReadOnlyList<KvClient> clients, LoadPlan plan, Ca
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask PutAsync(int loop, ReadOnlyMemory<byte> key, WriteOptions options, CancellationToken cancellation)
+    private async ValueTask PutAsync(int loop, int key, WriteOptions options, CancellationToken cancellation)
     {
-        await ClientOf(loop).PutAsync(key, _keys.Value, options, cancellation);
+        _isWritten[key] = true;
+        await ClientOf(loop).PutAsync(_keys[key], _keys.Value, options, cancellation);
         Interlocked.Increment(ref _done);
     }
 

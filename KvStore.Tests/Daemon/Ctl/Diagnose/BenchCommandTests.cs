@@ -23,7 +23,7 @@ public sealed class BenchCommandTests
         var latency = run.Document.GetProperty("latency_us");
         latency.GetProperty("p50").GetDouble().ShouldBeGreaterThan(0);
         latency.GetProperty("max").GetDouble().ShouldBeGreaterThanOrEqualTo(latency.GetProperty("p999").GetDouble());
-        var writes = node.Received.Where(r => r.Type == FrameType.Write).Select(r => WriteRequestView.Decode(r.Body).First.Value.Length).ToArray();
+        var writes = PutsOf(node).Select(body => WriteRequestView.Decode(body).First.Value.Length).ToArray();
         writes.ShouldAllBe(length => length == 10);
         (writes.Length - 50 + node.Received.Count(r => r.Type == FrameType.Get)).ShouldBe(500);
         node.Received.Count(r => r.Type == FrameType.Get).ShouldBeInRange(150, 350);
@@ -35,7 +35,7 @@ public sealed class BenchCommandTests
         await using var node = ScriptedNode.Whole();
         var run = await BenchAsync(node, "--ops", "20", "--keys", "5", "--mix", "put=1", "--strong", "--zipf", "0.99");
         run.Error.ShouldBeEmpty();
-        var modes = node.Received.Where(r => r.Type == FrameType.Write).Select(r => WriteRequestView.Decode(r.Body).Mode).ToArray();
+        var modes = PutsOf(node).Select(body => WriteRequestView.Decode(body).Mode).ToArray();
         modes.Length.ShouldBe(20);
         modes.ShouldAllBe(mode => mode == WriteMode.Strong);
     }
@@ -153,6 +153,31 @@ public sealed class BenchCommandTests
         run.Code.ShouldBe(ExitCode.Interrupted);
         int.Parse(run.Document.GetProperty("ops").GetString()!).ShouldBeGreaterThanOrEqualTo(50);
     }
+
+    [Test]
+    public async Task It_deletes_the_keys_that_it_has_written_and_no_others()
+    {
+        await using var gateway = new SimGateway();
+        (await gateway.RunAsync(isTerminal: false, "put", "bench-mine", "v")).Code.ShouldBe(ExitCode.Done);
+        var run = await gateway.RunAsync(isTerminal: false, "bench", "--ops", "20", "--keys", "10", "--clients", "1");
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        (await gateway.RunAsync(isTerminal: false, "scan", "--keys-only", "--quorum")).Out.ShouldBe("bench-mine\n");
+    }
+
+    [Test]
+    public async Task Keys_that_it_cannot_delete_are_a_failure()
+    {
+        await using var gateway = new SimGateway();
+        var (writes, full) = (0, ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+        gateway.BeforeWrite = () => ++writes > 1 ? ScriptedReply.Of(FrameType.Error, full.Encode) : null;
+        var run = await gateway.RunAsync(isTerminal: false, "bench", "--ops", "1", "--mix", "put=1");
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        run.Error.ShouldContain("kvctl delete --prefix bench-");
+    }
+
+    private static IEnumerable<byte[]> PutsOf(ScriptedNode node) => node.Received
+        .Where(r => r.Type == FrameType.Write && WriteRequestView.Decode(r.Body).First.Kind == WriteKind.Put)
+        .Select(r => r.Body);
 
     private static Task<CtlRun> BenchAsync(ScriptedNode node, params string[] words) => CtlRun.AtAsync(node, ["bench", "--json", .. words]);
 }
