@@ -46,6 +46,14 @@ internal static class ZoneNames
     public static IEnumerable<(string What, string Advice)> TwinsOf(TopologyReply topology) =>
         Twins(Sorted(Staying(topology)));
 
+    /// <summary>Names two zones that seem to be one, and that a change would bring together. Null if none.</summary>
+    public static string? NewTwins(TopologyReply topology, IEnumerable<(string Node, string Zone)> changes)
+    {
+        var after = topology.Members.Where(member => member.State != MemberState.Leaving)
+            .Select(member => changes.LastOrDefault(change => change.Node == member.Name).Zone ?? member.Zone);
+        return Twins(Sorted(after)).Except(TwinsOf(topology)).Select(twins => twins.What).FirstOrDefault();
+    }
+
     /// <summary>Names the members whose setting differs from their zone, as whole sentences.</summary>
     public static IEnumerable<string> IgnoredSettings(ClusterHealth cluster) =>
         from health in cluster.Members

@@ -1,9 +1,11 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;
@@ -57,12 +59,19 @@ internal abstract class ChangeCommand : CtlCommand
     /// <exception cref="UsageException">The arguments do not go together.</exception>
     protected abstract ChangeRequest RequestOf(ParseResult parse);
 
+    /// <summary>A misspelt zone counts as a site of its own, so one real site could get all three replicas.</summary>
+    private static Doubt? DoubtOf(ChangeRequest request, TopologyReply topology) =>
+        request is ChangeRequest.Rearrange change && ZoneNames.NewTwins(topology, change.Zones) is { } twins
+            ? new Doubt(char.ToLowerInvariant(twins[0]) + twins[1..], "Spell them alike", "keep them apart")
+            : null;
+
     /// <summary>Sends the request and prints the reply.</summary>
     private static async Task<(ChangeReply Reply, string[] Members)> AskAsync(CtlContext context, ChangeRequest request)
     {
         await using var client = await context.ConnectAsync();
         var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         context.Names = new NodeNames(topology);
+        Doubt.Refuse(DoubtOf(request, topology), context);
         var reply = await client.Admin.ChangeAsync(request, cancellation: context.Interrupted);
         context.Print(ClusterChangeDocument.Json(reply, request.IsPlan), ClusterChangeDocument.Text(reply, request.IsPlan));
         return (reply, [.. topology.Members.Select(member => member.Address)]);

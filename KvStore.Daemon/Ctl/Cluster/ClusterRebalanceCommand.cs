@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 
@@ -17,7 +18,7 @@ internal sealed class ClusterRebalanceCommand : ChangeCommand
 
     public ClusterRebalanceCommand() : base("rebalance", "redistribute replicas across the nodes", "kvctl cluster rebalance --weight n4=2")
     {
-        AddOptions(_weights, _zones, _prefer, _noPrefer, _regroup);
+        AddOptions(_weights, _zones, _prefer, _noPrefer, _regroup, Doubt.Option());
         Exclusive(_prefer, _noPrefer);
     }
 
