@@ -16,12 +16,18 @@ internal sealed class RecipeTests
     private readonly HowTo _page = new("../reference/recipes.md");
     private string _directory = null!;
 
-    private static KvdCluster Cluster => SharedCluster.Secured;
+    private static string Tools => Path.Combine(SourceFiles.Root, "out/tools/tofu/bin");
 
-    private static string Address => $"127.0.0.1:{Cluster.ApiPorts[0]}";
+    private KvdCluster Cluster { get; set; } = null!;
+
+    private string Address => $"127.0.0.1:{Cluster.ApiPorts[0]}";
+
+    /// <summary>The script runs on another host, where kvctl has only the token. Its user confirms the plan.</summary>
+    private string Apply => $"unset -f sudo kvctl; PATH='{Tools}':$PATH\n{{\n{_page["apply.sh"]}}} <<< yes";
 
     [SetUp]
-    public void MakeDirectory() => _directory = Directory.CreateTempSubdirectory("kvd-recipe-").FullName;
+    public void MakeDirectory() =>
+        (_directory, Cluster) = (Directory.CreateTempSubdirectory("kvd-recipe-").FullName, SharedCluster.Secured);
 
     [TearDown]
     public void DeleteDirectory() => Directory.Delete(_directory, recursive: true);
@@ -29,22 +35,44 @@ internal sealed class RecipeTests
     [Test]
     public void OpenTofu_applies_under_the_lock_and_finds_its_state_again()
     {
-        var tools = Path.Combine(SourceFiles.Root, "out/tools/tofu/bin");
-        if (!File.Exists($"{tools}/tofu")) Assert.Ignore("out/tools/tofu/bin has no tofu, which micromamba installs");
-        Run(_page["tofu-token.sh"]);
-        Save("backend.tf");
-        File.WriteAllText(Path.Combine(_directory, "main.tf"), """
+        PrepareTofu();
+        File.WriteAllText(PathOf("main.tf"), """
             resource "terraform_data" "shop" {
               provisioner "local-exec" { command = "kvctl get tofu/shop/lock --quorum > holder" }
             }
             """);
 
-        // The script runs on another host, where kvctl has only the token. Its user confirms the plan.
-        var apply = $"unset -f sudo kvctl; PATH='{tools}':$PATH\n{{\n{_page["apply.sh"]}}} <<< yes";
-        Run(apply).ShouldContain("1 added");
-        File.ReadAllText(Path.Combine(_directory, "holder")).ShouldContain("pid");
+        Run(Apply).ShouldContain("1 added");
+        File.ReadAllText(PathOf("holder")).ShouldContain("pid");
         Cluster.OutputOf("get", "tofu/shop/state", "--quorum").ShouldContain("terraform_data");
-        Run($"rm -r .terraform\n{apply}").ShouldContain("0 added, 0 changed, 0 destroyed");
+        Run($"rm -r .terraform\n{Apply}").ShouldContain("0 added, 0 changed, 0 destroyed");
+    }
+
+    [Test]
+    public async Task OpenTofu_keeps_its_state_and_its_lock_through_an_outage()
+    {
+        using var own = Cluster = new KvdCluster(ClusterOptions.Secured with { HasApi = true, HasFailover = true });
+        PrepareTofu();
+        File.WriteAllText(PathOf("main.tf"), """
+            resource "terraform_data" "server" {
+              provisioner "local-exec" { command = "echo server >> cloud; until [ -e ready ]; do sleep 0.1; done" }
+            }
+            """);
+        var first = Task.Run(() => Run($"export TF_HTTP_RETRY_MAX=0\n{Apply} || true"));
+        Eventually.Holds(() => File.Exists(PathOf("cloud")));
+        own.OutputOf("leases", "tofu/").ShouldContain("30d");
+        foreach (var node in own.Nodes) node.Kill();
+        File.WriteAllText(PathOf("ready"), "");
+        Eventually.Holds(() => File.Exists(PathOf("errored.tfstate")));
+
+        // The backend's node is still down, so the state is not saved, although the lock could be released.
+        KvdProcess.Start(own.Nodes.Skip(1));
+        KvdCluster.Retry(() => own.Nodes[1].LocalSocket, "get", "tofu/shop/lock", "--quorum").Out.ShouldContain("pid");
+        own.Nodes[0].Start();
+        await first;
+        File.Exists(PathOf("errored.tfstate")).ShouldBeFalse();
+        Run(Apply).ShouldContain("0 added, 0 changed, 0 destroyed");
+        File.ReadAllText(PathOf("cloud")).ShouldBe("server\n");
     }
 
     [Test]
@@ -54,6 +82,8 @@ internal sealed class RecipeTests
         Run(_page["ansible-token.sh"]);
         Save("playbook.yml");
         Run(_page["play.sh"]).ShouldContain("\"motd\": \"Welcome to the shop\"");
+        Annotate("ansible.token");
+        Run($"cd /; ansible-playbook '{PathOf("playbook.yml")}'").ShouldContain("Welcome to the shop");
     }
 
     [Test]
@@ -72,9 +102,24 @@ internal sealed class RecipeTests
             prometheus.Ask("targets").TryGetProperty("activeTargets", out var all) ? [.. all.EnumerateArray()] : [];
     }
 
+    private void PrepareTofu()
+    {
+        if (!File.Exists($"{Tools}/tofu")) Assert.Ignore("out/tools/tofu/bin has no tofu, which micromamba installs");
+        Run(_page["tofu-token.sh"]);
+        Annotate("tofu.token");
+        Save("backend.tf");
+    }
+
+    /// <summary>Gives a token file another form that kvctl reads.</summary>
+    private void Annotate(string name) => File.WriteAllText(
+        PathOf(name),
+        $"# was: kvd://old:00@host\r\nKVCTL_ENDPOINTS='{File.ReadAllText(PathOf(name)).Trim()}'\r\n");
+
+    private string PathOf(string name) => Path.Combine(_directory, name);
+
     private string Save(string name)
     {
-        var path = Path.Combine(_directory, name);
+        var path = PathOf(name);
         File.WriteAllText(path, _page[name].Replace("host1:7402", Address));
         return path;
     }

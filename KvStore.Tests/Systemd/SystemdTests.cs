@@ -113,12 +113,15 @@ internal sealed class SystemdTests
     {
         const string Script = """
             #!/bin/sh
-            [ "$LISTEN_PID" = $$ ] && [ -S /dev/fd/3 ] && [ -z "$WATCHDOG_PID" ] || exit 1
+            [ "$LISTEN_PID" = $$ ] && [ -S /dev/fd/3 ] && [ -z "$WATCHDOG_PID$LISTEN_PIDFDID" ] || exit 1
             systemd-notify --ready
             exec sleep infinity
             """;
         var (host, page) = (Hosts[0], new HowTo("run-one-copy.md"));
-        Install("billing", Script, _ => page["billing.service"].Replace("Restart=always", "WatchdogSec=3"));
+
+        // systemd sets LISTEN_PIDFDID itself only from release 259 on.
+        const string Settings = "WatchdogSec=3\nEnvironment=LISTEN_PIDFDID=1";
+        Install("billing", Script, _ => page["billing.service"].Replace("Restart=always", Settings));
         SaveToken("billing", "--prefix {billing}/");
         foreach (var file in (string[])["billing.service.d/notify.conf", "billing.service.d/socket.conf"])
             host.Install($"{Units}/{file}", page[file]);

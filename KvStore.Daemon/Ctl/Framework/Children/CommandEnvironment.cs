@@ -37,6 +37,7 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
 
         // systemd and kvctl.
         "CREDENTIALS_DIRECTORY", "NOTIFY_SOCKET", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES", "KVCTL_*",
+        "LISTEN_PIDFDID",
     ];
 
     /// <summary>Common settings that match a reserved pattern, but load nothing.</summary>

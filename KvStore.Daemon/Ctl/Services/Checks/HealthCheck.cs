@@ -12,7 +12,10 @@ internal sealed class HealthCheck(string script, CtlContext context)
 
     /// <summary>A check must not speak to systemd for the program, or take its sockets.</summary>
     private static readonly string[] s_withheld =
-        ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"];
+    [
+        "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC",
+        "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
+    ];
 
     private string? _lastFailure;
 
