@@ -137,7 +137,8 @@ internal static class MetricTable
             counts => counts.Requests),
         TokenCounter(
             "kvd_token_errors_total",
-            "Clients' requests to this node that have failed. A failed condition and an absent key do not count.",
+            "Clients' requests to this node that have failed. A failed condition, or an absent key or lease, does not "
+                + "count.",
             counts => counts.Errors),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),

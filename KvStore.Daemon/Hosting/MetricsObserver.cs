@@ -37,7 +37,7 @@ internal sealed class MetricsObserver(NodeMetrics metrics, RequestSampler sample
     private static RequestResult ResultOf(KvError error, Outcome outcome) => error switch
     {
         KvError.None => RequestResult.Ok,
-        KvError.NotFound => RequestResult.NotFound,
+        KvError.NotFound or KvError.LeaseGone => RequestResult.NotFound,
         KvError.ConditionFailed => RequestResult.ConditionFailed,
         _ when outcome == Outcome.Unknown => RequestResult.Unknown,
         _ => RequestResult.Refused,
