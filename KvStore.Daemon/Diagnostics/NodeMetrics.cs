@@ -95,10 +95,12 @@ public sealed class NodeMetrics : IDisposable
     public double WalSyncQuantileNs(double quantile) => _syncWindow.Quantiles(quantile)[0];
 
     /// <summary>Returns all metrics in the Prometheus text format. Exceptions of the sample source pass through.</summary>
-    public ReadOnlyMemory<byte> ExportText()
+    /// <param name="namesTokens">If not, all tokens share one series.</param>
+    public ReadOnlyMemory<byte> ExportText(bool namesTokens = true)
     {
         using var text = new MemoryStream();
         var sample = Volatile.Read(ref _readSample)();
+        if (!namesTokens) sample = sample.WithoutTokenNames();
 
         // Scrapes run one at a time, because an update removes a gauge's series before it sets them again.
         lock (_exporting)

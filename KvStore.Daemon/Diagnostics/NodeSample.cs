@@ -53,6 +53,18 @@ public sealed record NodeSample
 
     internal IReadOnlyList<Expiry> Expiries { get; init; } = [];
 
+    /// <summary>Sums the counts of all tokens, and keeps only the most urgent of their expiries.</summary>
+    internal NodeSample WithoutTokenNames() => this with
+    {
+        Tokens = [.. Tokens.GroupBy(counts => counts.IsToken ? TokenCounts.Others : counts.Label, TokenCounts.Sum)],
+        Expiries =
+        [
+            .. Expiries.Where(expiry => !expiry.IsToken),
+            .. Expiries.Where(expiry => expiry.IsToken).OrderBy(expiry => (!expiry.Warns, expiry.EndsMs)).Take(1)
+                .Select(expiry => expiry with { Name = TokenCounts.Others }),
+        ],
+    };
+
     internal ServiceCensus Services { get; init; } = ServiceCensus.None;
 
     internal BackupReport Backup { get; init; } = BackupReport.None;

@@ -11,15 +11,17 @@ namespace KvStore.Daemon.Hosting;
 /// <summary>The pages of the HTTP port.</summary>
 internal static class HttpRoutes
 {
-    public static IReadOnlyDictionary<string, Func<HttpResponse>> Of(NodeHost host, NodeMetrics metrics) => new Dictionary<string, Func<HttpResponse>>(
-        StatusPage.Files)
-    {
-        [StatusPage.DataPath] = () => Overview(host),
-        ["/metrics"] = () => new HttpResponse(200, HttpResponse.PrometheusText, metrics.ExportText()),
-        ["/livez"] = () => Live(host),
-        ["/readyz"] = () => Ready(host),
-        ["/clusterz"] = () => Cluster(host),
-    };
+    /// <param name="namesTokens">False for a port that asks for no token, because each local user can read it.</param>
+    public static IReadOnlyDictionary<string, Func<HttpResponse>> Of(
+        NodeHost host, NodeMetrics metrics, bool namesTokens) =>
+        new Dictionary<string, Func<HttpResponse>>(StatusPage.Files)
+        {
+            [StatusPage.DataPath] = () => Overview(host, namesTokens),
+            ["/metrics"] = () => new HttpResponse(200, HttpResponse.PrometheusText, metrics.ExportText(namesTokens)),
+            ["/livez"] = () => Live(host),
+            ["/readyz"] = () => Ready(host),
+            ["/clusterz"] = () => Cluster(host),
+        };
 
     /// <summary>Accepts the host names in the configuration, and the one under which the cluster knows this node.</summary>
     public static HostCheck HostsOf(NodeHost host, KvdConfig config) => new(
@@ -61,10 +63,10 @@ internal static class HttpRoutes
         : host.Node?.Health is { } health ? (health, "")
         : (null, host.WhyNot.Message);
 
-    private static HttpResponse Overview(NodeHost host)
+    private static HttpResponse Overview(NodeHost host, bool namesTokens)
     {
         var (health, blockedReason) = View(host);
-        using var document = host.Overview.Read(health, blockedReason).Json();
+        using var document = host.Overview.Read(health, blockedReason, namesTokens).Json();
         return HttpResponse.Json(document.Finish());
     }
 

@@ -168,9 +168,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public void Start()
     {
         var connections = DescriptorLimit.Connections(_config.MaxConnections, _log);
-        var pages = HttpRoutes.Of(this, _metrics);
+        var openPages = HttpRoutes.Of(this, _metrics, namesTokens: false);
         _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
-            HttpEndpoint.Start(address, pages, _log, hosts: HttpRoutes.HostsOf(this, _config)));
+            HttpEndpoint.Start(address, openPages, _log, hosts: HttpRoutes.HostsOf(this, _config)));
         _metrics.ReadSamplesFrom(() => MetricsSource.Of(this, _clock));
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
@@ -186,7 +186,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             _dataPortApi = new DataPortApi(this, _limits, _clock, new ThreadPoolScheduler(_fatal), _log);
             _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
                 new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log, _dataPortApi));
-            _listeners = new HttpListeners(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);
+            _listeners = new HttpListeners(
+                this, _config, HttpRoutes.Of(this, _metrics, namesTokens: true), _limits, _clock,
+                new ThreadPoolScheduler(_fatal), _loops, _log);
         }
 
         if (isMember)

@@ -31,13 +31,14 @@ internal sealed class OverviewSource : IDisposable
         _eventTimer = WholeSeconds.Every(() => NoteEvents(node(), clock.WallMs));
     }
 
-    public OverviewDocument Read(ClusterHealth? health, string blockedReason)
+    public OverviewDocument Read(ClusterHealth? health, string blockedReason, bool namesTokens)
     {
         var (samples, latencies, untilMs) = _lastHour.Read();
         return new OverviewDocument(_config.NodeName, blockedReason, health, samples, untilMs)
         {
             Latencies = latencies,
-            Events = _events.Read(_tokens.Events()),
+            Events = _events.Read(namesTokens ? _tokens.Events() : []),
+            NamesTokens = namesTokens,
             SnapshotMs = _backups.Read().SnapshotMs,
         };
     }

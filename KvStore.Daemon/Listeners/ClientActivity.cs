@@ -16,7 +16,7 @@ internal sealed class ClientActivity(IClock clock)
     private readonly ConcurrentDictionary<string, TokenCounts> _tokens = new();
     private readonly TokenCounts _anonymous = new("(anonymous)");
     private readonly TokenCounts _operators = new("(operator)");
-    private readonly TokenCounts _others = new("(other)");
+    private readonly TokenCounts _others = new(TokenCounts.Others);
     private int _labels;
 
     public RequestSampler Sampler { get; } = new(clock);
@@ -56,10 +56,10 @@ internal sealed class ClientActivity(IClock clock)
         }
     }
 
-    /// <summary>A failed condition and an absent key are answers, and count as no error.</summary>
+    /// <summary>A failed condition, an absent key and an ended lease are answers, and count as no error.</summary>
     public void OnError(Author? client, KvError error)
     {
-        if (error is not (KvError.ConditionFailed or KvError.NotFound)) CountError(client);
+        if (error is not (KvError.ConditionFailed or KvError.NotFound or KvError.LeaseGone)) CountError(client);
     }
 
     /// <inheritdoc cref="OnError"/>

@@ -47,7 +47,7 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
             "why the node cannot report the cluster's status")
         .Add("status", StatusDocument.Fields.Embedded(StatusDocument.Schema).OrNull(), page => page.Cluster,
             "the cluster's status")
-        .Add("remarks", Shape.Texts, page => page.Cluster is null ? [] : StatusDocument.RemarksWorstFirst(page.Cluster),
+        .Add("remarks", Shape.Texts, page => page.Remarks,
             "notes and advice for the operator, as in 'kvctl cluster status', most severe first")
         .Add("voter_sets", s_voters.List, page => page.Cluster?.Survival.VoterSets ?? [],
             "the present voters of all partitions; a write needs a majority of each list")
@@ -68,6 +68,12 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
 
     /// <summary>When the newest nightly snapshot on this host was begun, since the Unix epoch. Null if there is none.</summary>
     public long? SnapshotMs { get; init; }
+
+    /// <summary>Whether its reader may learn the names of tokens.</summary>
+    public bool NamesTokens { get; init; } = true;
+
+    private IEnumerable<string> Remarks => Cluster is null ? [] : StatusDocument.RemarksWorstFirst(Cluster)
+        .Where(remark => NamesTokens || !remark.EndsWith(RefusedToken.Advice, StringComparison.Ordinal));
 
     private IEnumerable<OperationProgress> Changes => Cluster is null ? []
         : StatusDocument.OpenOperations(Cluster).Select(operation => OperationProgress.Of(operation, Cluster));

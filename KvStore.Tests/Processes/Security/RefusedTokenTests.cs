@@ -1,6 +1,7 @@
 using KvStore.Daemon.Hosting;
 using KvStore.Protocol.Client;
 using KvStore.Tests.Daemon.Ctl;
+using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 
@@ -13,7 +14,7 @@ internal sealed class RefusedTokenTests
     [Test]
     public async Task A_client_with_a_revoked_token_shows_in_the_log_the_status_and_the_page()
     {
-        using var cluster = new KvdCluster(ClusterOptions.Secured);
+        using var cluster = new KvdCluster(ClusterOptions.Secured with { HasApi = true });
         var node = cluster["n1"];
         var file = cluster.PathOf("token");
         await File.WriteAllTextAsync(file, cluster.OutputOf("token", "create", "shop"));
@@ -32,8 +33,21 @@ internal sealed class RefusedTokenTests
             cluster.Operate(words).Out.ShouldMatch(@"token\s+shop\s+were\s+refused");
         cluster.Operate("check").Out.ShouldNotContain("shop");
         Eventually.Holds(() => node.Log.Contains("its token shop was revoked", StringComparison.Ordinal));
-        using var http = new HttpClient();
-        (await http.GetStringAsync(new Uri($"http://127.0.0.1:{node.HttpPort}{StatusPage.DataPath}")))
-            .ShouldContain("The token shop was revoked");
+        using var api = cluster.Client(0, cluster.Secret("watcher", "--role", "monitor", "--expires", "30d"));
+        (await api.SendAsync($"GET {StatusPage.DataPath}")).Text.ShouldContain("The token shop was revoked");
+        await Eventually.HoldsAsync(async () =>
+            (await api.SendAsync("GET /metrics")).Text.Contains("name=\"watcher\"", StringComparison.Ordinal));
+        (await api.SendAsync("GET /v1/services")).Expect(200);
+        await ShouldNameNoTokenAsync(node);
+    }
+
+    /// <summary>Each local user can read the HTTP port.</summary>
+    private static async Task ShouldNameNoTokenAsync(KvdProcess node)
+    {
+        using var open = new ApiClient($"http://127.0.0.1:{node.HttpPort}");
+        foreach (var path in (string[])[StatusPage.DataPath, "/metrics", "/clusterz", "/readyz"])
+            (await open.SendAsync($"GET {path}")).Text.ShouldNotMatch(@"\b(shop|watcher)\b");
+        (await node.MetricAsync("kvd_token_requests_total{token=\"(other)\"}")).ShouldBePositive();
+        (await node.MetricAsync("kvd_credential_expiry_timestamp_seconds")).ShouldBePositive();
     }
 }

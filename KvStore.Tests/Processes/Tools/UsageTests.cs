@@ -85,8 +85,11 @@ internal sealed class UsageTests
         Keys(await ActivityAsync(monitor)).ShouldBeEmpty();
         (await web.SendAsync("GET /v1/sizes?prefix=hot/")).Expect(403);
         (await monitor.SendAsync("GET /v1/sizes")).Expect(403);
-        (await _cluster.Nodes[1].MetricAsync("kvd_token_errors_total{token=\"web\"}")).ShouldBeGreaterThanOrEqualTo(2);
-        (await _cluster.Nodes[2].MetricAsync("kvd_token_requests_total{token=\"coredns\"}")).ShouldBeGreaterThanOrEqualTo(1);
+        using ApiClient second = _cluster.Client(1, _all), third = _cluster.Client(2, _all);
+        (await second.SendAsync("GET /metrics")).Text
+            .ShouldMatch(@"kvd_token_errors_total\{token=""web""\} ([2-9]|\d\d)");
+        (await third.SendAsync("GET /metrics")).Text
+            .ShouldMatch(@"kvd_token_requests_total\{token=""coredns""\} [1-9]");
         using var top = BackgroundProcess.Kvctl(_cluster.Nodes[0].LocalSocket, "top", "--by", "token");
         await Eventually.HoldsAsync(async () =>
         {
