@@ -87,9 +87,12 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
 
     /// <summary>Connects to all nodes, for commands that read or write much.</summary>
     /// <exception cref="KvException">No endpoint answers, or there is no cluster.</exception>
-    public async Task<KvClient> ConnectToAllAsync()
+    public Task<KvClient> ConnectToAllAsync() => ConnectToAllAsync(ClientOptions);
+
+    /// <inheritdoc cref="ConnectToAllAsync()"/>
+    public async Task<KvClient> ConnectToAllAsync(KvClientOptions options)
     {
-        var client = await ConnectAsync(ClientOptions with { SessionConsistency = false });
+        var client = await ConnectAsync(options with { SessionConsistency = false });
         if (client.KnownTopology is not null) return client;
         await client.DisposeAsync();
         throw new KvException(KvError.NotInitialized, "there is no cluster yet");

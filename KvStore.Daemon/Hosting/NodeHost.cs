@@ -249,7 +249,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     {
         var principal = request.Context.Principal;
         if (principal?.Author is { } client) Activity.OnRequest(client, request.Type, request.Body);
-        if (Authorization.FaultOf(principal, request.Type, request.Body) is { } fault)
+        var refusal = Authorization.FaultOf(principal, request.Type, request.Body);
+        if ((refusal ?? RestoreGate.FaultOf(Cluster?.Topology, request)) is { } fault)
         {
             if (fault.Code == KvError.Unauthorized) NoteRefusal(principal?.Origin ?? "an unknown caller", fault.Message);
             if (fault.Code == KvError.Unauthorized && principal is { Token: not null } && MayBeAllowed(principal, request))

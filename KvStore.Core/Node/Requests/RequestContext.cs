@@ -20,6 +20,9 @@ public readonly struct RequestContext
     /// <summary>Whether its connection is overloaded, and it has waited too long behind the others.</summary>
     internal bool IsExcess { get; init; }
 
+    /// <summary>Whether it comes from a restore, which alone may use the data until it has finished.</summary>
+    internal bool IsRestore { get; init; }
+
     /// <summary>The caller. The host authorizes each client request by it before the coordinator sees the request, and refuses one that has none.</summary>
     public Principal? Principal { get; init; }
 

@@ -69,6 +69,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     /// <inheritdoc cref="Hello.WriteOrigin"/>
     public WriteOrigin WriteOrigin { get; init; }
 
+    /// <inheritdoc cref="RequestContext.IsRestore"/>
+    public bool IsRestore { get; init; }
+
     public Login Login { get; }
 
     public ulong Host => _address.Host;
@@ -271,6 +274,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             DeadlineNs = nowNs + (remainingMs * 1_000_000),
             IsExcess = frame.Type == FrameType.Write && _probe.TryShed(
                 _connection.EmptyReads, StandingQueue.TargetNs(_host.BaseWriteNs, body.Span.Length), nowNs),
+            IsRestore = IsRestore,
             Principal = principal,
             Author = WriteOrigin.IsManual ? principal.ManualAuthor(WriteOrigin) : null,
             Client = _address,

@@ -110,6 +110,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion)
         {
             WriteOrigin = hello.WriteOrigin,
+            IsRestore = RestoreGate.Admits(hello),
         };
         var hasSlot = identity is not (Identity.Joining or Identity.Probe) && limits.TryTakeSlot(session.Host);
         try
