@@ -55,7 +55,8 @@ internal static class EnvironmentDoubtTexts
             $"$(...), `...`, $'...' and ~ stay text, also with --format dotenv. Write their result, or {Quote}",
         EnvironmentDoubts.SecondStatement => "a ; or a further assignment is part of the value, also with "
             + $"--format dotenv. Write one NAME=VALUE in each line, or {Quote}",
-        EnvironmentDoubts.Comment => $"the text from # on is dropped as a comment. To keep it, {Quote}",
+        EnvironmentDoubts.Comment =>
+            $"the text from # on is dropped as a comment. Put a blank on each side of #, or {Quote}",
         EnvironmentDoubts.KeptHash => $"# is part of the value. Put a blank before a comment, or {Quote}",
         EnvironmentDoubts.TypographicQuote => "typographic quotes are part of the value. Use ' or \"",
         _ => throw new ArgumentOutOfRangeException(nameof(doubt)),

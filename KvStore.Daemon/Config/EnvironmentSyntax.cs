@@ -175,7 +175,7 @@ internal sealed class EnvironmentSyntax
             var letter = Next();
             if (letter == '#' && followsBlank && !IsSystemd)
             {
-                if (!IsDotenv || Rest is [not (' ' or '\t'), ..]) _doubts |= EnvironmentDoubts.Comment;
+                if (Rest is [not (' ' or '\t'), ..]) _doubts |= EnvironmentDoubts.Comment;
                 break;
             }
 
@@ -190,12 +190,11 @@ internal sealed class EnvironmentSyntax
         _value.Length = withoutBlanks;
     }
 
-    /// <summary>A connection string such as Server=a;Database=b is told from A=1;B=2 by its lower case.</summary>
+    /// <summary>Connection strings such as Server=a;Database=b and host=a user=b are told by their lower case.</summary>
     private EnvironmentDoubts DoubtsOfUnquoted(char letter) => letter switch
     {
-        ' ' or '\t' when BeginsAssignment(Rest) => EnvironmentDoubts.SecondStatement,
         ';' when EndsStatement(Rest) || NameAt(Rest.TrimStart(Blanks)) is "export" => EnvironmentDoubts.SecondStatement,
-        ';' when BeginsAssignment(Rest) && !NameAt(Rest).ContainsAnyInRange('a', 'z') =>
+        ';' or ' ' or '\t' when BeginsAssignment(Rest) && !NameAt(Rest).ContainsAnyInRange('a', 'z') =>
             EnvironmentDoubts.SecondStatement,
         '#' when IsDotenv => EnvironmentDoubts.KeptHash,
         _ => EnvironmentDoubts.None,

@@ -40,9 +40,6 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
     /// <summary>Where the last record begins, or the fault is, in bytes of the text as UTF-8. Every record before has been returned.</summary>
     public long Position => _text.Position;
 
-    /// <inheritdoc cref="TextWindow.Head"/>
-    public string Head => _text.Head;
-
     /// <summary>Whether a response of etcd has said that it lacks keys.</summary>
     public bool IsEtcdResponsePartial { get; private set; }
 

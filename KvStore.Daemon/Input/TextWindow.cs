@@ -7,7 +7,6 @@ namespace KvStore.Daemon.Input;
 internal sealed class TextWindow
 {
     public const int InitialBytes = 128 << 10;
-    private const int HeadBytes = 1 << 10;
 
     private readonly Stream? _input;
     private byte[] _buffer;
@@ -33,9 +32,6 @@ internal sealed class TextWindow
 
     /// <summary>The line on which the window begins, counted from 1.</summary>
     public long Line { get; private set; } = 1;
-
-    /// <summary>The first bytes of a stream, from which an error can tell its format.</summary>
-    public string Head { get; private set; } = "";
 
     public FormatException Failure(string cause) => new($"line {Line}: {cause}");
 
@@ -67,7 +63,6 @@ internal sealed class TextWindow
             _text ??= await TextInput.AsUtf8Async(_input, cancellation).WaitAsync(cancellation);
             while (_end < bytes && await _text.ReadAsync(_buffer.AsMemory(_end), cancellation).AsTask().WaitAsync(cancellation) is > 0 and var read)
                 _end += read;
-            if (Position == 0) Head = Encoding.UTF8.GetString(_buffer, 0, Math.Min(_end, HeadBytes));
             return _end > held;
         }
         catch (InvalidDataException)

@@ -1,11 +1,19 @@
+using System.IO.Compression;
+
 namespace KvStore.Protocol.Snapshots;
 
-/// <summary>Recognises compressed and encrypted input by its first bytes.</summary>
+/// <summary>Recognises compressed and encrypted input, and the snapshots of other stores, by its first bytes.</summary>
 internal static class FileSignature
 {
     /// <summary>Says what the input is, and how to unpack it. Null for any other input.</summary>
     public static string? RefusalOf(ReadOnlySpan<byte> start) => start switch
     {
+        _ when BeginsConsulSnapshot(start) => Foreign("Consul", "consul kv export"),
+        { Length: >= 20 } when start[16..] is [0xED, 0xDA, 0x0C, 0xED, ..] =>
+            Foreign("etcd", "etcdctl get --prefix \"\" -w json"),
+        _ when start.StartsWith("REDIS00"u8) || start.StartsWith("VALKEY0"u8) =>
+            "the input is a snapshot of Valkey or Redis, which kvctl cannot read. Read the keys with "
+            + "'valkey-cli --scan' and GET, and give 'kvctl import' their names and values",
         [0x1F, 0x8B, ..] => Packed("compressed with gzip", "zcat"),
         [0x28, 0xB5, 0x2F, 0xFD, ..] => Packed("compressed with zstd", "zstdcat"),
         [0xFD, 0x37, 0x7A, 0x58, ..] => Packed("compressed with xz", "xzcat"),
@@ -21,6 +29,27 @@ internal static class FileSignature
             Packed("encrypted with OpenPGP", "gpg -d"),
         _ => null,
     };
+
+    /// <summary>It is a tar archive that begins with the file meta.json, in gzip.</summary>
+    private static bool BeginsConsulSnapshot(ReadOnlySpan<byte> start)
+    {
+        var name = "meta.json\0"u8;
+        if (start is not [0x1F, 0x8B, ..]) return start.StartsWith(name);
+        try
+        {
+            using var archive = new GZipStream(new MemoryStream(start.ToArray()), CompressionMode.Decompress);
+            Span<byte> first = stackalloc byte[name.Length];
+            return first[..archive.ReadAtLeast(first, first.Length, throwOnEndOfStream: false)].SequenceEqual(name);
+        }
+        catch (InvalidDataException)
+        {
+            return false;
+        }
+    }
+
+    private static string Foreign(string store, string export) =>
+        $"the input is a snapshot of {store}, which only {store} can restore. "
+        + $"Pipe the output of '{export}' into 'kvctl import -'";
 
     /// <summary>An OpenPGP packet of type 1 or 3: its tag, one or two bytes of length, and a version.</summary>
     private static bool IsSessionKeyPacket(ReadOnlySpan<byte> start) =>

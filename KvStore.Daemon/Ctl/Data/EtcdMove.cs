@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Data.Input;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
@@ -12,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>Continues the revisions of an etcd whose keys are imported into {etcd}.</summary>
 /// <remarks>
 /// The revision rises before each batch, because a header may follow its records, and an import may stop anywhere.
-/// If it cannot rise, the keys are imported with a warning, because earlier releases have accepted such imports.
+/// If it cannot rise before the first write, the import is refused.
 /// </remarks>
 internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix, WriteMode mode, CtlContext context)
 {
@@ -62,6 +63,7 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
     public async Task PlanAsync()
     {
         if (!export.IsPresent) return;
+        await RaiseAsync(FinalRevision, isPlan: true);
         if (MayRaise())
             context.Say($"kvctl: the import would compact the etcd history, and ask for a revision of at least {FinalRevision}");
         await ReportAsync(hasUnreadLines: false);
@@ -73,11 +75,11 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
         if (HasLevel) return true;
         GiveUp(
             $"the cluster is below feature level {FeatureLevel.EtcdImports}",
-            "Upgrade all nodes, run 'sudo kvctl cluster finalize-upgrade', and import again");
+            "Upgrade all nodes and run 'sudo kvctl cluster finalize-upgrade'");
         return false;
     }
 
-    private async Task RaiseAsync(long revision)
+    private async Task RaiseAsync(long revision, bool isPlan = false)
     {
         if (revision <= _raised || !MayRaise()) return;
         using var batch = new WriteBatch();
@@ -90,45 +92,37 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
             await (isOptional ? SendAsync() : context.Retry.RunAsync(_ => SendAsync(), context.Interrupted));
             _raised = revision;
         }
-        catch (KvException failure) when (failure.Code == KvError.Unauthorized)
+        catch (KvException failure) when (_raised == 0 && failure.Code == KvError.Unauthorized)
         {
-            GiveUp("the token may not write all of {etcd}", "Import again with 'sudo kvctl' on the host of a node");
+            GiveUp("the token may not write all of {etcd}", "Import with 'sudo kvctl' on the host of a node");
         }
-        catch (KvException failure) when (failure.Code == KvError.NotFound)
+        catch (KvException failure) when (_raised == 0 && failure.Code == KvError.NotFound)
         {
-            GiveUp("no etcd listener has started", "Set etcd.listen on a node, restart it, and import again");
+            GiveUp("no etcd listener has started", "Set etcd.listen on a node and restart it");
         }
         catch (KvException failure) when (isOptional && failure.Code != KvError.Cancelled)
         {
             _lacksMajority = true;
-            GiveUp($"a strong write has failed: {failure.Message}", "Import again with --strong");
+            GiveUp($"a strong write has failed: {failure.Message}", "Import with --strong");
         }
 
-        async Task<WriteResult> SendAsync()
+        async Task<WriteResult?> SendAsync()
         {
             // This fails if the history is off. A raise would turn it on, and so forbid times to live under {etcd}.
             if (_raised == 0) await client.HistoryAsync(new HistoryRequest(EtcdKeys.All, 0), context.Interrupted);
-            return await client.BatchAsync(batch, WriteMode.Strong, context.Interrupted);
+            return isPlan ? null : await client.BatchAsync(batch, WriteMode.Strong, context.Interrupted);
         }
     }
 
     private void GiveUp(string cause, string remedy)
     {
+        Doubt.Refuse(EtcdExport.FallingRevisions(cause, remedy), context);
         _cannotRaise = true;
-        Warn(cause, remedy);
     }
 
-    private void Warn(string cause, string remedy) => context.Say(
-        $"kvctl: revisions may go back, and the order of creation may be lost, because {cause}. "
-        + $"A resumed watch may then miss changes, and fencing numbers may fall. {remedy}");
-
-    /// <summary>Names the faults of the input, and the surplus keys. Returns their number if it is known.</summary>
+    /// <summary>Names what needs care later, and the surplus keys. Returns their number if it is known.</summary>
     private async Task<long?> ReportAsync(bool hasUnreadLines)
     {
-        const string remedy = "Import the unchanged output of 'etcdctl get -w json'";
-        if (export.HasInvalidNumber) Warn("a revision or version is no whole number from 0 to 2^59", remedy);
-        else if (!export.HasHeaderRevision) Warn("the input has no header with a revision", remedy);
-
         var restored = new RestoreState(BulkWriter.NowMs(client), IsFinished: true).FirstEtcdRevision;
         if (export.Revision > Math.Max(restored, OrdinaryRevisions))
         {

@@ -50,11 +50,32 @@ internal sealed class ExportCommand : CtlCommand
         var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
+        try
+        {
+            var variables = isEnv ? new VariableNames(prefix, parse.GetValue(_mapNames)) : null;
+            return await ExportAsync(request, variables, context);
+        }
+        catch (Exception e)
+            when (!isEnv && !context.Streams.OutIsTerminal && e is not (OutputClosedException or IOException))
+        {
+            // A pipe or a file hides the exit status, so the last line tells `import`. --json prints it anyway.
+            if (e is KvException && context.Settings.Json) throw;
+            var failure = e as KvException ?? new KvException(KvError.Cancelled, "the export was stopped");
+            context.Print(ErrorDocument.Json(key: null, ErrorOf(failure), requested: null, context.Names));
+            context.Flush();
+            throw;
+        }
+    }
+
+    /// <param name="variables">Null for JSON lines.</param>
+    private static async Task<int> ExportAsync(ScanRequest request, VariableNames? variables, CtlContext context)
+    {
+        var consistency = request.Consistency;
         await using var client = await context.ConnectToAllAsync();
         if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
 
         // An environment file is printed only when it is complete, because a part of one looks like a whole.
-        var file = isEnv ? new EnvironmentDocument(new VariableNames(prefix, parse.GetValue(_mapNames))) : null;
+        var file = variables is null ? null : new EnvironmentDocument(variables);
         var (achieved, leased) = await ScanAsync(client, request, context, record =>
         {
             if (file is null) context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
@@ -68,7 +89,8 @@ internal sealed class ExportCommand : CtlCommand
                 + "unlike sh and systemd. 'kvctl exec' passes any value exactly");
         }
 
-        if (text is "" && leased == 0) context.Say($"kvctl: no key begins with '{KeyText.Display(prefix)}', so the output is empty");
+        if (text is "" && leased == 0)
+            context.Say($"kvctl: no key begins with '{KeyText.Display(request.Prefix.Span)}', so the output is empty");
         if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
         if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;

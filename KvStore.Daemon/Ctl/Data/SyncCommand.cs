@@ -19,7 +19,8 @@ internal sealed class SyncCommand : CtlCommand
     private const string Examples = "kvctl sync ./config '{shop}/config/' --prune\n"
         + "kvctl sync shop.env '{shop}/env/' --wait 2m --undo-on-failure";
 
-    private readonly Argument<string> _source = Symbols.Name("SOURCE", "directory, or file of NAME=VALUE lines; - reads those from standard input");
+    private readonly Argument<string> _source = Symbols.Name(
+        "SOURCE", "directory, or file of settings in JSON, YAML, CSV or NAME=VALUE lines; - reads standard input");
     private readonly Argument<string> _prefix = Symbols.Name("PREFIX", "start of each key, which ends with a separator such as /");
     private readonly Option<bool> _prune = Symbols.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
     private readonly Option<bool> _trim = Symbols.Flag("--trim", "for a directory: remove the line break from each text file of one line");
@@ -38,14 +39,16 @@ internal sealed class SyncCommand : CtlCommand
     private readonly RolloutOptions _rollout = new();
 
     private readonly Option<string?> _format = Symbols.Word<string?>(
-        "--format", "FORMAT", "for a file: env (default) or dotenv, as for import", "env or dotenv",
-        (string word, out string? format) => (format = word) is "env" or "dotenv", otherwise: null);
+        "--format", "FORMAT", "for a file: env, dotenv, json, yaml or csv, as for import",
+        "env, dotenv, json, yaml or csv",
+        (string word, out string? format) => (format = word) is "env" or "dotenv" or "json" or "yaml" or "csv",
+        otherwise: null);
 
-    public SyncCommand() : base("sync", "make a prefix equal to a directory or an env file", Examples)
+    public SyncCommand() : base("sync", "make a prefix equal to a directory or a file of settings", Examples)
     {
         Arguments.Add(_source);
         Arguments.Add(_prefix);
-        _format.CompletionSources.Add("env", "dotenv");
+        _format.CompletionSources.Add("env", "dotenv", "json", "yaml", "csv");
         AddOptions(_prune, _exclude, _tracked, _strict, _trim, _plan.Plan, _check, _plan.Diff, _plan.ShowSecrets, _format, _message, _plan.Yes);
         AddOptions([_rollout.Wait, .. _rollout.Goal, _undo]);
         Exclusive(_rollout.Wait, _plan.Plan);

@@ -1,6 +1,6 @@
 using System.Text;
-using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Data.Input.Formats;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
@@ -12,7 +12,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Data;
 
 /// <summary>
-/// The directory or the environment file of `sync`: its records, and the keys that a prune must spare.
+/// The directory or the file of settings of `sync`: its records, and the keys that a prune must spare.
 /// </summary>
 internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
 {
@@ -168,17 +168,23 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     private async Task<IReadOnlyCollection<WriteOperation>> LoadFileAsync()
     {
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
+        var advice = "nothing was written";
         try
         {
-            var dialect = Format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
-            var puts = await EnvironmentRecords.LoadAsync(
-                input, prefix, dialect, Warn, IsStrict && !FileDoubts.IsTemplate(path), context.Interrupted);
-            HasContent = puts.Count > 0;
-            return [.. puts.Values];
+            var text = await SettingsFile.TextAsync(input, context.Interrupted);
+            var format = Format is null ? InputFormats.ForSync(path, text)
+                : Enum.Parse<ImportFormat>(Format, ignoreCase: true);
+            if (Format is null && format == ImportFormat.Env && !EnvironmentSettings.Begins(text))
+                advice += $". {InputFormats.Advice}";
+            var settings = SettingsFile.Parse(text, format, prefix, IsStrict && !FileDoubts.IsTemplate(path));
+            if (IsStrict && !settings.IsBlank) foreach (var doubt in settings.Doubts.All) Warn(doubt);
+            else Doubt.Refuse(settings.Doubt, context);
+            HasContent = settings.Puts.Count > 0;
+            return settings.Puts;
         }
         catch (FormatException e)
         {
-            throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(path)}: {e.Message}") { Advice = "nothing was written" };
+            throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(path)}: {e.Message}") { Advice = advice };
         }
     }
 

@@ -6,6 +6,7 @@ using KvStore.Daemon.Api;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Data.Input.Formats;
 using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
@@ -112,8 +113,14 @@ internal static class DaemonTargets
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("ctl-env", ["EnvironmentSyntax.Parse", "EnvironmentRecords"], ["# a\nexport A='1\n2'\nB=\"\\$x\"\r\nC=a\\ b\\\nc=${A}${D:-x}"], ReadVariables,
+        Text("ctl-env", ["EnvironmentSyntax.Parse", "EnvironmentSettings"],
+            ["# a\nexport A='1\n2'\nB=\"\\$x\"\r\nC=a\\ b\\\nc=${A}${D:-x}"], ReadVariables,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        SettingsOf(ImportFormat.Json, "JsonSettings", "{\"a\": 1.10, // b\n\"c\": {\"d\": [null, \"\\u00e9\"]},}"),
+        SettingsOf(
+            ImportFormat.Yaml, "YamlSettings",
+            "---\na: &a {b: !!str 1, c: [~]}\nd:\n  <<: *a\n  e: |\n    'f'\n"),
+        SettingsOf(ImportFormat.Csv, "CsvSettings", "title\n\nid;key;value\r\n1;a;\"b\"\"\n\"\n"),
         Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)),
             typeof(UsageException)) with { BytesPerByte = 100 },
         new DecoderTarget
@@ -152,11 +159,15 @@ internal static class DaemonTargets
         BytesPerByte = 64,
     };
 
-    private static string ReadVariables(string text) => string.Join(
-        '\0',
-        ((EnvironmentDialect[])[EnvironmentDialect.Dotenv, EnvironmentDialect.Env]).SelectMany(dialect =>
-            EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], dialect, _ => { }, findsSecrets: true, default)
-                .GetAwaiter().GetResult().Values.Select(put => put.Value.Length)));
+    private static DecoderTarget SettingsOf(ImportFormat format, string reader, string sample) => Text(
+        $"ctl-{ImportRecords.NameOf(format)}", [reader, "SettingsFile"], [sample], text => ReadSettings(text, format),
+        typeof(FormatException)) with { StatedBytes = 4 << 20, BytesPerByte = 2000 };
+
+    private static string ReadVariables(string text) =>
+        $"{ReadSettings(text, ImportFormat.Dotenv)}\0{ReadSettings(text, ImportFormat.Env)}";
+
+    private static string ReadSettings(string text, ImportFormat format) => string.Join(
+        '\0', SettingsFile.Parse(text, format, [], findsSecrets: true).Puts.Select(put => put.Value.Length));
 
     /// <summary>No input may ask the network.</summary>
     private static IPAddress[] NoAddress(string name) => [IPAddress.Loopback];

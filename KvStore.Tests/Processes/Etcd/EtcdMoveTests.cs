@@ -40,7 +40,7 @@ internal sealed class EtcdMoveTests
         // Any token may import its own keys, but only one for the whole keyspace may end the watches of others.
         var import = $"etcdctl --endpoints {source.Url} get /shop/ --prefix -w json | "
             + "command kvctl import --format etcd --prefix '{etcd}' - 2>&1 --token-file ";
-        cluster.RunAsOperator(_directory, import + "shop.token")
+        cluster.RunAsOperator(_directory, $"{import}shop.token || {import}shop.token --yes")
             .ShouldMatch("(?s)may not write all of.*not in the input: .*/shop/motd.*Records written: 1");
         cluster.RunAsOperator(_directory, $"kvctl token create all --prefix '{{etcd}}' > all.token\n{import}all.token")
             .ShouldContain("The etcd revision is now");

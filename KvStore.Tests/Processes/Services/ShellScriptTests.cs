@@ -21,7 +21,7 @@ internal sealed class ShellScriptTests : ServiceFixture
     }
 
     [TestCase("", "", "live")]
-    [TestCase(""",{"key":"Yg=="}""", "", "live")]
+    [TestCase(""",{"key":"Yg=="}""", "--yes", "live")]
     [TestCase(""",{"key":"Yg=="}""", "--allow-empty", "")]
     [TestCase(""",{"key":"Yg==","value":"eA=="}""", "", "")]
     public void An_export_of_etcd_without_values_replaces_none(string more, string option, string value)

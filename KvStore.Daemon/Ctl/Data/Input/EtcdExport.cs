@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text.Json;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Messages;
@@ -34,6 +35,18 @@ internal sealed class EtcdExport
 
     /// <summary>The origin of the last record.</summary>
     public EtcdOrigin LastOrigin { get; private set; }
+
+    /// <summary>The doubt about the revisions of a whole input, or null.</summary>
+    public Doubt? Doubt => !IsPresent || (HasHeaderRevision && !HasInvalidNumber) ? null : FallingRevisions(
+        HasInvalidNumber
+            ? "a revision or version is no whole number from 0 to 2^59"
+            : "the input has no header with a revision",
+        "Import the unchanged output of 'etcdctl get -w json'");
+
+    public static Doubt FallingRevisions(string cause, string remedy) => new(
+        $"revisions may go back, and the order of creation may be lost, because {cause}. "
+        + "A resumed watch may then miss changes, and fencing numbers may fall",
+        remedy, "import the keys all the same");
 
     /// <summary>Whether the input had a stored key, without a lease.</summary>
     public bool Has(ReadOnlySpan<byte> key) => _keyHashes.Contains(XxHash3.HashToUInt64(key));

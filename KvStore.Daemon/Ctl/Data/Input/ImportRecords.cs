@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using System.Text.Unicode;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
@@ -23,11 +23,20 @@ internal enum ImportFormat
     /// <summary>`consul kv export`, or the answer of Consul's HTTP API: values are base64.</summary>
     Consul,
 
-    /// <summary>NAME=VALUE lines, which <see cref="EnvironmentRecords"/> reads.</summary>
+    /// <summary>NAME=VALUE lines, by the rules of systemd.</summary>
     Env,
 
     /// <summary>The same, by the rules of the dotenv libraries.</summary>
     Dotenv,
+
+    /// <summary>One object of settings.</summary>
+    Json,
+
+    /// <summary>One document of settings.</summary>
+    Yaml,
+
+    /// <summary>A table of names and values.</summary>
+    Csv,
 }
 
 /// <summary>Turns the records of one import into puts, and counts what it leaves out.</summary>
@@ -39,10 +48,15 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>An escape takes six characters for one byte.</summary>
     private const int MaxBytes = (6 * (Limits.ValueBytes + Limits.KeyBytes)) + 1_000;
 
+    /// <summary>A node lowers any later expiry to this one, in the year 6429.</summary>
+    private const long LatestExpiryMs = long.MaxValue >> 16;
+
+    private readonly Base64Evidence _evidence = new();
     private ImportFormat? _recognised;
     private bool _hasEtcdValue;
-    private bool _mayBeConsul = stated is null;
-    private bool _hasEncodedValue;
+
+    /// <summary>The records that were read without a fault.</summary>
+    public long Count { get; private set; }
 
     /// <summary>Null unless the keys go to the etcd listener.</summary>
     public EtcdExport? Export { get; private init; } = prefix.AsSpan().StartsWith(EtcdKeys.Prefix) ? new() : null;
@@ -61,11 +75,10 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>Whether the records are of etcd, and none so far had a value.</summary>
     public bool LacksEtcdValues => (stated ?? _recognised) == ImportFormat.Etcd && !_hasEtcdValue;
 
-    /// <summary>Whether the values were taken as text, although all look like those of Consul.</summary>
-    public bool LooksLikeConsul => _mayBeConsul && _hasEncodedValue;
-
-    /// <summary>The tools of etcd and Consul print JSON even for an empty store. When they fail they print nothing, and a pipe hides their exit code.</summary>
-    public bool NeedsInput => stated is ImportFormat.Etcd or ImportFormat.Consul;
+    /// <summary>The doubt whether the values so far are in base64, or null.</summary>
+    public Doubt? EncodingDoubt => (stated ?? _recognised) == ImportFormat.Consul
+        ? _evidence.AgainstDecoding(isStated: stated is not null)
+        : _evidence.AgainstText;
 
     public static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();
 
@@ -112,6 +125,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     private WriteOperation? FromKvd(JsonElement record, bool isInArray)
     {
         var schema = record.TryGetProperty("schema"u8, out var named) ? named.ToString() : RecordDocument.Schema;
+        if (schema == ErrorDocument.Schema)
+            throw new FormatException("the export has failed at this line, so the input is incomplete");
         if (schema is not (RecordDocument.Schema or ScanDocument.Schema))
             throw new FormatException($"this is a document of another kind than {RecordDocument.Schema} or {ScanDocument.Schema}: {JsonFields.Shown(schema)}");
         byte[]? key = null, value = null;
@@ -127,7 +142,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                     throw new FormatException("\"value\" is null: repeat the scan without --keys-only");
                 case "value":
                     value = JsonFields.Bytes(field);
-                    _mayBeConsul = _mayBeConsul && isInArray && NoteBase64(field.Value);
+                    if (stated is null && isInArray) _evidence.Add([], field.Value);
+                    else _evidence.AddPlain();
                     break;
                 case "expires_at":
                     expiresAtMs = ExpiryOf(field.Value);
@@ -149,14 +165,6 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         else if (expiresAtMs == 0 || expiresAtMs > nowMs()) return put;
         else Expired++;
         return null;
-    }
-
-    /// <summary>Whether a value is base64. So are 8080 and true, so only padding or decoded text is evidence.</summary>
-    private bool NoteBase64(JsonElement value)
-    {
-        if (value.ValueKind != JsonValueKind.String || !value.TryGetBytesFromBase64(out var bytes)) return false;
-        _hasEncodedValue |= bytes.Length % 3 != 0 || (bytes.Length > 0 && Utf8.IsValid(bytes));
-        return true;
     }
 
     private WriteOperation? FromEtcd(JsonElement record)
@@ -192,7 +200,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
 
     private WriteOperation? FromConsul(JsonElement record)
     {
-        byte[]? key = null, value = null;
+        byte[]? key = null;
+        JsonProperty? value = null;
         foreach (var field in record.EnumerateObject())
         {
             switch (field.Name.ToLowerInvariant())
@@ -201,7 +210,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                     key = Encoding.UTF8.GetBytes(JsonFields.Text(field));
                     break;
                 case "value":
-                    value = Base64OrEmpty(field);
+                    value = field;
                     break;
                 case "flags":
                     Flagged += IsSet(field) ? 1 : 0;
@@ -211,7 +220,21 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
             }
         }
 
-        return Put(key, value);
+        var put = Put(key, value is { } encoded ? ConsulValueOf(encoded) : null);
+        _evidence.Add(key!, value!.Value.Value);
+        return put;
+    }
+
+    private static byte[] ConsulValueOf(JsonProperty field)
+    {
+        try
+        {
+            return Base64OrEmpty(field);
+        }
+        catch (FormatException e)
+        {
+            throw new FormatException($"{e.Message}, as Consul writes it. {Base64Evidence.PlainAdvice}", e);
+        }
     }
 
     private WriteOperation Put(byte[]? key, byte[]? value)
@@ -224,13 +247,16 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         }
 
         value = JsonFields.RequiredValue(value, key);
+        Count++;
         return new WriteOperation(WriteKind.Put, prefix.Length == 0 ? key : [.. prefix, .. key], value);
     }
 
     private static ulong ExpiryOf(JsonElement time)
     {
         if (time.ValueKind == JsonValueKind.Null) return 0;
-        if (time.ValueKind == JsonValueKind.String && MomentText.TryParse(time.GetString()!, out var unixMs) && unixMs > 0) return (ulong)unixMs;
+        if (time.ValueKind == JsonValueKind.String
+            && MomentText.TryParse(time.GetString()!, out var unixMs) && unixMs > 0)
+            return unixMs > LatestExpiryMs ? 0 : (ulong)unixMs;
         throw new FormatException(
             $"\"expires_at\" must be a time in ISO 8601 after 1970, such as \"2031-12-24T18:00:00Z\", or null; not {JsonFields.Shown(time.GetRawText())}");
     }

@@ -22,7 +22,7 @@ internal sealed class EnvDialectTests
     [TestCase("env", "\"`id`\"", "`id`", "Write their result")]
     [TestCase("env", "~/data", "~/data", "Write their result")]
     [TestCase("env", "“shop”", "“shop”", "typographic")]
-    [TestCase("env", "8080  # it's the port", "8080", "dropped as a comment")]
+    [TestCase("env", "8080  #it's the port", "8080", "dropped as a comment")]
     [TestCase("env", "'pass'#word", "pass", "dropped as a comment")]
     [TestCase("dotenv", "${PATH}", "${PATH}", "set NAME in an earlier line")]
     [TestCase("dotenv", "$HOST", "$HOST", "Write it as ${NAME}")]
@@ -30,10 +30,11 @@ internal sealed class EnvDialectTests
     [TestCase("dotenv", "pass#word", "pass#word", "# is part of the value")]
     [TestCase("dotenv", @"""tea\$pot""", @"tea\$pot", "--format env to drop")]
     [TestCase("dotenv", @"\${HOST}", @"\${HOST}", "--format env to drop")]
-    public async Task A_warning_has_the_line_and_the_name_but_no_value(
+    public async Task A_doubt_has_the_line_and_the_name_but_no_value(
         string format, string text, string value, string warning)
     {
-        var error = await ImportAsync(format, text, value);
+        await ImportAsync(format, text, value, "--yes");
+        var error = await ImportAsync(format, text, value: null);
         error.ShouldStartWith("kvctl: line 2: A: ");
         error.ShouldContain(warning);
         error.ShouldNotContain(value);
@@ -44,7 +45,7 @@ internal sealed class EnvDialectTests
     [TestCase("env dotenv", @"'${HOST} $(id) \n B=1; # x'", @"${HOST} $(id) \n B=1; # x")]
     [TestCase("env dotenv", @"'D:\'", @"D:\")]
     [TestCase("env dotenv", "Server=a;Database=b -Dx=5$", "Server=a;Database=b -Dx=5$")]
-    [TestCase("env dotenv", "1\n\ufeffA=2", "2")]
+    [TestCase("env dotenv", "2\n\ufeffA=2", "2")]
     [TestCase("env", "one \\\n  --two=2", "one   --two=2")]
     [TestCase("env", @"""\$HOST \\n""", @"$HOST \n")]
     [TestCase("dotenv", @"^app\.example\.org$", @"^app\.example\.org$")]
@@ -52,7 +53,7 @@ internal sealed class EnvDialectTests
     [TestCase("dotenv", "\"pg://${HOST}:${PORT:-5432}/${HOST:-x}\"", "pg://db1:5432/db1")]
     [TestCase("dotenv", @"""a\nb\t\""\\n\d""", "a\nb\t\"\\n\\d")]
     [TestCase("dotenv", @"'it\'s'", "it's")]
-    [TestCase("dotenv", "8080 # the port", "8080")]
+    [TestCase("env dotenv", "8080 # the port", "8080")]
     public async Task A_clear_line_gets_no_warning(string formats, string text, string value)
     {
         foreach (var format in formats.Split(' ')) (await ImportAsync(format, text, value)).ShouldBe("", format);
@@ -98,13 +99,14 @@ internal sealed class EnvDialectTests
 
     /// <summary>Imports A=TEXT as the second line, and returns the messages.</summary>
     /// <param name="value">What A must be. Null if the file must be refused.</param>
-    private static async Task<string> ImportAsync(string format, string text, string? value)
+    private static async Task<string> ImportAsync(string format, string text, string? value, params string[] options)
     {
         await using var node = ScriptedNode.Whole();
         var run = await CtlRun.OfAsync(
-            ["import", "-", "--format", format, "--endpoints", node.Address, "--timeout", "30s"], [],
+            ["import", "-", "--format", format, "--endpoints", node.Address, "--timeout", "30s", .. options], [],
             Encoding.UTF8.GetBytes($"HOST=db1\nexport A={text}\n"));
-        run.Code.ShouldBe(value is null ? ExitCode.Unclassified : ExitCode.Done, run.Error);
+        var refusal = run.Error.Contains("add --yes", StringComparison.Ordinal) ? ExitCode.Usage : ExitCode.Unclassified;
+        run.Code.ShouldBe(value is null ? refusal : ExitCode.Done, run.Error);
         (await CtlRun.AtAsync(node, "get", "A")).Out.ShouldBe(value is null ? "" : $"{value}\n");
         return run.Error;
     }

@@ -107,7 +107,7 @@ internal sealed class EtcdImportTests
     {
         const string input = "{" + Records + "," + Header + "}";
         var offset = input.IndexOf(C, StringComparison.Ordinal);
-        (await ImportAsync(input[..(offset + 5)])).Error.ShouldContain($"--offset {offset}");
+        (await ImportAsync(input[..(offset + 5)], "--yes")).Error.ShouldContain($"--offset {offset}");
         Stored.Kvs[0].ModRevision.ShouldBeGreaterThan(4000);
 
         (await ImportAsync(input, $"--offset {offset}")).Error.ShouldBeEmpty();
@@ -124,10 +124,10 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
-    public async Task A_missing_or_absurd_revision_gets_a_warning(
+    public async Task A_missing_or_absurd_revision_is_refused(
         [Values("null", "-1", "1.5", "'x'", "9223372036854775807", "1e99")] string revision)
     {
-        await MustWarnAsync(Export.Replace("5000", revision), "", "unchanged output");
+        await MustInsistAsync(Export.Replace("5000", revision), "", "unchanged output");
         (StoredText, Stored.Header.Revision).ShouldBe((Moved, 4503));
     }
 
@@ -140,21 +140,21 @@ internal sealed class EtcdImportTests
 
     [TestCase(KvError.Unauthorized, "", "sudo kvctl")]
     [TestCase(KvError.NoQuorum, "--fast", "--strong")]
-    public async Task A_refused_raise_does_not_stop_the_import(KvError code, string options, string remedy)
+    public async Task A_refused_raise_refuses_the_import(KvError code, string options, string remedy)
     {
         var refusal = new ErrorReply { Code = code, Message = "refused", Outcome = Outcome.NotApplied };
         var writes = 0;
-        _gateway.BeforeWrite = () => writes++ == 0 ? ScriptedReply.Of(FrameType.Error, refusal.Encode) : null;
-        await MustWarnAsync(Export, options, remedy);
+        _gateway.BeforeWrite = () => writes++ < 2 ? ScriptedReply.Of(FrameType.Error, refusal.Encode) : null;
+        await MustInsistAsync(Export, options, remedy);
         Stored.Kvs.ShouldAllBe(record => record.CreateRevision == 2 && record.ModRevision == 2);
     }
 
     [Test]
-    public async Task Below_level_6_the_import_warns_and_a_repeat_after_the_upgrade_corrects_it()
+    public async Task Below_level_6_the_import_is_refused_and_a_repeat_after_the_upgrade_corrects_it()
     {
         await StopAsync();
         Use(new EtcdCluster(SimCluster.SmallOptions with { FeatureLevel = 5 }));
-        await MustWarnAsync(Export, "", "finalize-upgrade");
+        await MustInsistAsync(Export, "", "finalize-upgrade");
 
         _etcd.FinalizeUpgrade(FeatureLevel.EtcdImports);
         (await ImportAsync(Export)).Error.ShouldNotContain(Warning);
@@ -162,14 +162,19 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
-    public async Task Without_a_listener_the_import_warns_and_times_to_live_keep_working()
+    public async Task Without_a_listener_the_import_is_refused_and_times_to_live_keep_working()
     {
         await _gateway.DisposeAsync();
         _gateway = new SimGateway();
-        var run = await ImportAsync(Export);
-        run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Error.ShouldMatch($"{Warning}.*etcd.listen");
-        run.Error.ShouldNotContain("retrying");
+        foreach (var option in (string[])["", "--plan"])
+        {
+            var run = await ImportAsync(Export, option);
+            run.Code.ShouldBe(ExitCode.Usage, run.Error);
+            run.Error.ShouldMatch($"{Warning}.*etcd.listen");
+            run.Error.ShouldNotContain("retrying");
+        }
+
+        (await ImportAsync(Export, "--yes")).Code.ShouldBe(ExitCode.Done);
         (await _gateway.RunAsync("get", "{etcd}k/a")).Out.ShouldBe("1\n");
         (await _gateway.RunAsync("put", "{etcd}k/t", "v", "--ttl", "1h")).Code.ShouldBe(ExitCode.Done);
     }
@@ -220,12 +225,16 @@ internal sealed class EtcdImportTests
 
     private void Use(EtcdCluster etcd) => (_etcd, _gateway) = (etcd, new SimGateway(etcd.Cluster));
 
-    private async Task MustWarnAsync(string input, string options, string remedy)
+    private async Task MustInsistAsync(string input, string options, string remedy)
     {
-        var run = await ImportAsync(input, options);
+        var refused = await ImportAsync(input, options);
+        _etcd.RunFor(1);
+        (refused.Code, Stored.Count).ShouldBe((ExitCode.Usage, 0), refused.Error);
+        refused.Error.ShouldMatch($"{Warning}.*{remedy}");
+
+        var run = await ImportAsync(input, $"{options} --yes");
         _etcd.RunFor(1);
         (run.Code, Stored.Count).ShouldBe((ExitCode.Done, 3), run.Error);
-        run.Error.ShouldMatch($"{Warning}.*{remedy}");
         run.Out.ShouldNotContain("etcd revision");
     }
 

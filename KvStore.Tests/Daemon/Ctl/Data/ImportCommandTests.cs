@@ -38,11 +38,11 @@ internal sealed class ImportCommandTests
     }
 
     [Test]
-    public async Task A_wrong_line_is_named_and_the_import_resumes_from_there()
+    public async Task An_import_that_insists_stops_at_a_wrong_line_and_resumes_from_there()
     {
         await using var node = ScriptedNode.Whole();
         const string good = "{\"key\":\"a\",\"value\":\"1\"}\n\n";
-        var run = await ImportAsync(node, good + "{\"key\":\"b\"}\n");
+        var run = await ImportAsync(node, good + "{\"key\":\"b\"}\n", "--yes");
         run.Code.ShouldBe(ExitCode.Partial);
         run.Error.ShouldContain("line 3: \"value\" is missing");
         run.Error.ShouldContain($"records written: 1; continue with --offset {good.Length}");

@@ -34,7 +34,6 @@ internal sealed class ImportFormatTests
     [TestCase("[{'key':'YQ==','value':'eA=='}]", "--format kvd", "YQ==\teA==\n", "Records written: 1.\n")]
     [TestCase("{'header':{'revision':1}}", "", "", "Records written: 0.\n")]
     [TestCase("[]", "--format consul", "", "Records written: 0.\n")]
-    [TestCase("", "", "", "Records written: 0.\n")]
     public async Task Each_format_is_decoded(string input, string options, string stored, string said)
     {
         await using var node = ScriptedNode.Whole();
@@ -59,22 +58,6 @@ internal sealed class ImportFormatTests
         var run = await ImportAsync(node, input, options);
         run.Code.ShouldNotBe(ExitCode.Done);
         run.Error.ShouldContain(message);
-    }
-
-    [TestCase("{'header':{},'kvs':[{'key':'YQ==','value':'eA=='}],'more':true,'count':9}", "export them again without --limit")]
-    [TestCase("{'header':{},'kvs':[{'key':'YQ=='},{'key':'Yg=='}],'count':2}", "without --keys-only")]
-    public async Task An_incomplete_export_of_etcd_is_pointed_out(string input, string warning)
-    {
-        await using var node = ScriptedNode.Whole();
-        (await ImportAsync(node, input)).Error.ShouldContain(warning);
-    }
-
-    [Test]
-    public async Task An_array_of_base64_stays_text_and_gets_a_hint()
-    {
-        await using var node = ScriptedNode.Whole();
-        (await ImportAsync(node, "[{'key':'city','value':'T3Nsbw=='}]")).Error.ShouldContain("--format consul");
-        (await CtlRun.AtAsync(node, "scan")).Out.ShouldBe("city\tT3Nsbw==\n");
     }
 
     [TestCase(Etcd, "--format etcd")]

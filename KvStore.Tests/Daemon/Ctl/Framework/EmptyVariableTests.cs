@@ -61,11 +61,8 @@ internal sealed class EmptyVariableTests
         (await CtlRun.AtAsync(node, "delete", "--prefix=--quiet")).Out.ShouldBe("Records deleted: 1.\n");
     }
 
-    [TestCase(null, true)]
-    [TestCase("y\n", true)]
-    [TestCase("\n", false)]
-    [TestCase("", false)]
-    public async Task An_empty_prefix_of_an_import_warns_and_asks_on_a_terminal(string? answer, bool writes)
+    [Test]
+    public async Task An_empty_prefix_of_an_import_is_refused([Values(null, "y\n")] string? answer)
     {
         await using var node = ScriptedNode.Whole();
         var file = Path.GetTempFileName();
@@ -74,7 +71,7 @@ internal sealed class EmptyVariableTests
             await CtlRun.AnsweringAsync(answer, ["import", file, "--prefix", "", "--endpoints", node.Address], []);
         File.Delete(file);
         run.Error.ShouldContain("--prefix is empty");
-        run.Code.ShouldBe(writes ? ExitCode.Done : ExitCode.Usage);
-        node.Received.Any(request => request.Type == FrameType.Write).ShouldBe(writes);
+        run.Code.ShouldBe(ExitCode.Usage);
+        node.Received.ShouldBeEmpty();
     }
 }

@@ -80,7 +80,6 @@ internal sealed partial class QuestionTests
     [TestCase("history enable --manual --keep 5")]
     [TestCase("history disable --manual")]
     [TestCase("history purge --prefix shop/")]
-    [TestCase("import DIR/env --format env --prefix shop//")]
     [Slow]
     public async Task A_listed_question_stays_and_yes_skips_it(string line)
     {

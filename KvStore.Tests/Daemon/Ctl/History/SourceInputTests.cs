@@ -240,16 +240,11 @@ internal sealed class SourceInputTests
     }
 
     [TestCase("import", "# shop\nexport PORT=8080\n", "--format env")]
-    [TestCase("import", "key,value\nport,8080\n", "CSV")]
-    [TestCase("import", "port: 8080\n", "YAML")]
-    [TestCase("import", "{\"port\":\"8080\"}\n", "jq -c")]
-    [TestCase("import --plan", "PORT=8080\n", "--format env")]
-    [TestCase("import --format env", "{\"key\":\"k\",\"value\":\"v\"}\n", "without --format")]
-    [TestCase("sync", "key;value\r\nport;8080\r\n", "CSV")]
-    [TestCase("sync", "---\nport: 8080\n", "YAML")]
-    [TestCase("sync", "{\n  \"port\": 8080\n}\n", "jq -c")]
-    [TestCase("sync", "[mail]\nport = 25\n", "INI")]
-    public async Task A_file_of_another_format_is_named(string command, string text, string advice)
+    [TestCase("import --plan", "port: 8080\n", "yaml or csv")]
+    [TestCase("sync", "key;value\r\nport;8080\r\n", "yaml or csv")]
+    [TestCase("sync", "{\"key\":\"k\",\"value\":\"v\"}\n", "kvctl import")]
+    [TestCase("sync", "[mail]\nport = 25\n", "as one value")]
+    public async Task A_file_whose_name_tells_no_format_gets_advice(string command, string text, string advice)
     {
         var file = Path.Combine(_folder, "settings");
         await File.WriteAllTextAsync(file, text);

@@ -177,7 +177,7 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
                     value = pair.Value.Value,
                     expires_at = pair.Value.ExpiresAtMs is { } ms ? DocumentWriter.MomentText((long)ms) : null,
                 })));
-                return ["import", path];
+                return records.Count == 0 ? ["import", path, "--yes"] : ["import", path];
             default:
                 return ["rollback", "--prefix", prefix];
         }
