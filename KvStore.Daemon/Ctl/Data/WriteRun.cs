@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -37,6 +38,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
             var early = await DeleteMissingAsync(client, keys);
             var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;
             await using var recounted = rest > 0 && rest < Distinct(keys).Count ? await context.Stamped(rest).ReconnectAsync(client) : null;
+            if (kind == WriteKind.Put) await EncryptedKey.CheckAsync(client, keys[0], value, options, context);
             int? code = null;
             foreach (var some in keys.Zip(early).Chunk(AtOnce))
             {
@@ -105,7 +107,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         }
 
         if (context.Settings.Json) context.Print(Document(key, write, names));
-        else if (options.ReturnsPrevious) PrintPrevious(key, write.Result.Previous);
+        else if (options.ReturnsPrevious) PrintPrevious(key, write.Result.Previous, isInList: namesKey);
         else context.Print(WriteDocument.Text(key, kind, write.Result, names, namesKey));
         if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
         if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
@@ -117,11 +119,10 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId, options.ReturnsPrevious).Trace(write.Steps, names);
 
     /// <summary>Prints the old value as `get` would have.</summary>
-    private void PrintPrevious(byte[] key, ReadOnlyMemory<byte>? previous)
+    private void PrintPrevious(byte[] key, ReadOnlyMemory<byte>? previous, bool isInList)
     {
         if (previous is not { } value) context.Say($"kvctl: {KeyText.Display(key)}: there was no old value");
-        else if (context.Streams.OutIsTerminal) context.Print($"{KeyText.DisplayLines(value.Span)}\n");
-        else context.Print([.. value.Span, (byte)'\n']);
+        else ValueOutput.Print(value.Span, isInList, context);
     }
 
     private int FailAll(byte[][] keys, RequestError error)

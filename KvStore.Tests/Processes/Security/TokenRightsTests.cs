@@ -79,7 +79,8 @@ internal sealed class TokenRightsTests
         using var lost = BackgroundProcess.Kvctl(line, "--timeout", "30s", "watch", "{etcd}lost/").Prints("synced");
         using var kept = BackgroundProcess.Kvctl(line, "--timeout", "30s", "watch", "{etcd}kept/").Prints("synced");
 
-        Run("token update open --prefix {etcd}kept/ --read-prefix {etcd}lock/ --yes").ShouldContain("connections close");
+        Run("token update open --prefix {etcd}kept/ --read-prefix {etcd}lock/ --yes")
+            .ShouldContain("connections close");
 
         await Task.WhenAll(MustBeCutAsync(wait), MustBeCutAsync(httpLock));
         await MustBeDisconnectedAsync(stream.NextAsync());

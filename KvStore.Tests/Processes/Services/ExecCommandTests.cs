@@ -11,6 +11,13 @@ internal sealed class ExecCommandTests : ServiceFixture
     private static string Prefix => $"{Key}/";
 
     [Test]
+    public void Only_a_single_line_loses_its_line_break() => Shell("""
+        printf '8080\r\n' | kvctl put -q $KEY/A - --timeout 30s
+        printf 'a\nb\n' | kvctl put -q $KEY/B - --timeout 30s
+        kvctl exec --env $KEY/ --consistency strong -- sh -c 'printf "[%s]" "$A" "$B"'
+        """).Out.ShouldBe("[8080][a\nb\n]");
+
+    [Test]
     public void The_command_replaces_kvctl_and_gets_exact_values_and_the_signals_of_its_parent()
     {
         var result = Shell("""

@@ -98,6 +98,8 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
                 encrypted[stored.Value] = stored.Value;
             }
 
+            // `echo`, an editor and a terminal end a line with a break, which is no part of a port or a password.
+            record = record with { Value = SingleLine.Trimmed(record.Value) };
             VariableNames.CheckValue(record);
             RequireRoom(name, record);
             variables.Add((name, RawArguments.Decode(record.Value.Span)));
@@ -157,8 +159,7 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
 
         try
         {
-            // `echo` and a terminal end a password with a line break, which `sync --trim` cannot reach.
-            return SingleLine.Trimmed(await Identity.DecryptAsync(record.Value, cancellation));
+            return await Identity.DecryptAsync(record.Value, cancellation);
         }
         catch (KvException failure)
         {

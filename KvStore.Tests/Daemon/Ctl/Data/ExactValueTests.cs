@@ -51,7 +51,8 @@ internal sealed class ExactValueTests
     public async Task Get_ends_only_one_line_of_text_and_never_in_a_file(string latin1, string inPipe, string inList)
     {
         await using var node = new ScriptedNode();
-        await CtlRun.AtAsync(node, "put", "k", "--value-base64", Convert.ToBase64String(Encoding.Latin1.GetBytes(latin1)));
+        var base64 = Convert.ToBase64String(Encoding.Latin1.GetBytes(latin1));
+        await CtlRun.AtAsync(node, "put", "k", "--value-base64", base64);
         (await GetAsync(isFile: false, "k")).ShouldBe(latin1 + inPipe);
         (await GetAsync(isFile: true, "k")).ShouldBe(latin1);
         (await GetAsync(isFile: true, "k", "k")).ShouldBe(latin1 + inList + latin1 + inList);
@@ -70,6 +71,23 @@ internal sealed class ExactValueTests
             await CtlMain.RunAsync(["get", .. keys, "--endpoints", node.Address, "--timeout", "30s"], streams, default);
             return Encoding.Latin1.GetString(output.ToArray());
         }
+    }
+
+    [Test]
+    public async Task Clear_text_does_not_replace_ciphertext_by_mistake()
+    {
+        await using var kvctl = new SimGateway { Answer = "" };
+        string[] encrypt = ["put", "k", "--value", AgeFileTests.Armor];
+        await kvctl.RunAsync(encrypt);
+        var refused = await kvctl.RunAsync("put", "k", "hunter2");
+        refused.Code.ShouldBe(ExitCode.Usage);
+        refused.Error.ShouldContain("the stored value is encrypted");
+        (await kvctl.RunAsync("get", "k", "--raw", "--quorum")).Out.ShouldBe(AgeFileTests.Armor);
+
+        foreach (var words in (string[][])[encrypt, ["put", "k", "clear", "--yes"], ["put", "k", "again"], encrypt])
+            (await kvctl.RunAsync(isTerminal: true, words)).Code.ShouldBe(ExitCode.Done);
+        kvctl.Variables["KVCTL_MANUAL"] = "false";
+        (await kvctl.RunAsync("put", "k", "a program's")).Code.ShouldBe(ExitCode.Done);
     }
 
     [Test]

@@ -53,7 +53,8 @@ internal sealed class IgnoredClusterTests
         };
         var tree = new CommandTree();
         var parse = tree.Parse(["token", "revoke", "shop", "--timeout", "30s"]);
-        var settings = tree.Global.Read(parse, streams.Environment, isForOwnNode: true) with { Endpoints = [node.Address] };
+        var settings = tree.Global.Read(parse, streams.Environment, isForOwnNode: true);
+        settings = settings with { Endpoints = [node.Address] };
         return IgnoredCluster.CheckAsync(new CtlContext(streams, settings, endsUnread: true, default));
     }
 }

@@ -198,7 +198,7 @@ internal sealed class SourceInputTests
     {
         Sh("for i in $(seq 25); do : > $i~; done");
         var lines = (await SyncAsync("--plan")).Error.TrimEnd().Split('\n');
-        (lines.Length, lines[^2]).ShouldBe((22, "kvctl: further doubtful files: 5"));
+        (lines.Length, lines[^3]).ShouldBe((23, "kvctl: further doubtful files: 5"));
     }
 
     [Test]
