@@ -190,7 +190,7 @@ internal sealed class EnvironmentSyntax
         _value.Length = withoutBlanks;
     }
 
-    /// <summary>Connection strings such as Server=a;Database=b and host=a user=b are told by their lower case.</summary>
+    /// <summary>Lower case tells a connection string, such as Server=a;Database=b or host=a user=b.</summary>
     private EnvironmentDoubts DoubtsOfUnquoted(char letter) => letter switch
     {
         ';' when EndsStatement(Rest) || NameAt(Rest.TrimStart(Blanks)) is "export" => EnvironmentDoubts.SecondStatement,

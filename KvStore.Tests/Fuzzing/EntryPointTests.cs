@@ -50,6 +50,7 @@ public sealed partial class EntryPointTests
         ["PlannedKeyHistory"] = "looks keys up, and decodes nothing",
         ["FolderHint"] = "passes a key on, and decodes nothing",
         ["KeyPrefix"] = "compares single bytes, and decodes nothing",
+        ["ImportSource.OpenAsync"] = "hands its input to SettingsFile or JsonRecordReader, each a target",
         ["TextInput.Decode"] = "the runtime decodes the text, and replaces invalid bytes",
         ["GitIndex.ReadAsync"] = "splits the output of git at its NUL bytes",
         ["KeyHistoryReader"] = "passes a key on, and decodes nothing",

@@ -242,7 +242,8 @@ internal sealed class SystemdTests
         var forms = EnvironmentSyntaxTests.Forms.Select((form, i) => (Name: $"V_{i:d2}", form.Text, form.Value)).ToList();
         var expected = Convert.ToBase64String(Encoding.UTF8.GetBytes(string.Concat(forms.Select(form => $"{form.Name}={form.Value}\0"))));
         host.Install("/root/typed.env", string.Concat(forms.Select(form => $"{form.Name}={form.Text}\n")));
-        host.Run("kvctl import /root/typed.env --yes --prefix {shop}/env/; kvctl export {shop}/env/ --format env > /root/exported.env");
+        host.Run("kvctl import /root/typed.env --yes --prefix {shop}/env/");
+        host.Run("kvctl export {shop}/env/ --format env > /root/exported.env");
         host.Run($"set -a; . /root/exported.env; {Values}").ShouldBe(expected);
         foreach (var file in (string[])["typed", "exported"])
         {

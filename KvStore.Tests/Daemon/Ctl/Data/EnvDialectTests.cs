@@ -33,8 +33,8 @@ internal sealed class EnvDialectTests
     public async Task A_doubt_has_the_line_and_the_name_but_no_value(
         string format, string text, string value, string warning)
     {
-        await ImportAsync(format, text, value, "--yes");
-        var error = await ImportAsync(format, text, value: null);
+        await ImportAsync(format, text, value, ExitCode.Done, "--yes");
+        var error = await ImportAsync(format, text, value: null, ExitCode.Usage);
         error.ShouldStartWith("kvctl: line 2: A: ");
         error.ShouldContain(warning);
         error.ShouldNotContain(value);
@@ -62,7 +62,7 @@ internal sealed class EnvDialectTests
     [Test]
     public async Task One_run_names_all_doubtful_lines()
     {
-        var error = await ImportAsync("env", "C:\\dir\nB=$x\nno value\nD='a' b", value: null);
+        var error = await ImportAsync("env", "C:\\dir\nB=$x\nno value\nD='a' b", value: null, ExitCode.Unclassified);
         foreach (var line in (string[])["line 2: A", "line 3: B", "line 4: ", "line 5: D"]) error.ShouldContain(line);
     }
 
@@ -70,7 +70,7 @@ internal sealed class EnvDialectTests
     public async Task References_and_messages_have_a_limit()
     {
         var text = "x" + string.Concat(Enumerable.Repeat("\nA=${A}${A}", 1_000));
-        var error = await ImportAsync("dotenv", text, value: null);
+        var error = await ImportAsync("dotenv", text, value: null, ExitCode.Unclassified);
         error.ShouldContain("more than 1 MiB");
         error.Split('\n').Length.ShouldBeLessThan(210);
     }
@@ -99,14 +99,14 @@ internal sealed class EnvDialectTests
 
     /// <summary>Imports A=TEXT as the second line, and returns the messages.</summary>
     /// <param name="value">What A must be. Null if the file must be refused.</param>
-    private static async Task<string> ImportAsync(string format, string text, string? value, params string[] options)
+    private static async Task<string> ImportAsync(
+        string format, string text, string? value, int status = ExitCode.Done, params string[] options)
     {
         await using var node = ScriptedNode.Whole();
         var run = await CtlRun.OfAsync(
             ["import", "-", "--format", format, "--endpoints", node.Address, "--timeout", "30s", .. options], [],
             Encoding.UTF8.GetBytes($"HOST=db1\nexport A={text}\n"));
-        var refusal = run.Error.Contains("add --yes", StringComparison.Ordinal) ? ExitCode.Usage : ExitCode.Unclassified;
-        run.Code.ShouldBe(value is null ? refusal : ExitCode.Done, run.Error);
+        run.Code.ShouldBe(status, run.Error);
         (await CtlRun.AtAsync(node, "get", "A")).Out.ShouldBe(value is null ? "" : $"{value}\n");
         return run.Error;
     }

@@ -9,7 +9,8 @@ namespace KvStore.Tests.Daemon.Ctl.Data;
 /// <summary>`import --format env` and `export --format env`.</summary>
 internal sealed class EnvFormatTests
 {
-    private const string Typed = "# shop\nPORT=8080\n\nexport NAME = 'Café \"$x\"'\nKEY=\"one\ntwo\"\nEMPTY=\nPORT=8080";
+    private const string Typed =
+        "# shop\nPORT=8080\n\nexport NAME = 'Café \"$x\"'\nKEY=\"one\ntwo\"\nEMPTY=\nPORT=8080";
     private const string Exported = "EMPTY=\nKEY='one\ntwo'\nNAME='Café \"$x\"'\nPORT=8080\n";
 
     [TestCase(Typed, "utf-8", false)]

@@ -185,7 +185,8 @@ internal sealed class InputDoubtTests
         var words = line.Split(' ').Select(word => word is ['@', .. var name] ? FileOf(name) : word);
         return await CtlRun.OfAsync(
             [.. words, "--endpoints", _node.Address, "--timeout", "30s"],
-            isManual ? [] : new() { ["KVCTL_MANUAL"] = "false" }, isTerminal ? [] : bytes, isTerminal, isTerminal, isTerminal);
+            isManual ? [] : new() { ["KVCTL_MANUAL"] = "false" }, isTerminal ? [] : bytes,
+            isTerminal, isTerminal, isTerminal);
 
         string FileOf(string name)
         {

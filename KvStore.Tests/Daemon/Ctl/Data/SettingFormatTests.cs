@@ -13,7 +13,7 @@ internal sealed class SettingFormatTests
     [TestCase("Json", """{"v": 1.10, "n": 1e3, "on": true, "s": "\u00e9"}""", "v=1.10|n=1e3|on=true|s=é")]
     [TestCase("Json", "// shop\n{\"db\": {\"pool\": {\"max\": 5}, \"none\": {}},}", "db/pool/max=5")]
     [TestCase("Json", """{"a": "null", "a": "null", "b": "[1]"}""", "a=null|b=[1]")]
-    [TestCase("Yaml", "v: 1.10\numask: 0027\nland: no\nat: 12:30\nempty:\n", "v=1.10|umask=0027|land=no|at=12:30|empty=")]
+    [TestCase("Yaml", "v: 1.10\numask: 0027\nland: no\nat: 12:30\nnone:", "v=1.10|umask=0027|land=no|at=12:30|none=")]
     [TestCase("Yaml", "---\na: 'null' # b\nc: !!str ~\nd: \"#fff\"\ne: # none\n---\n", "a=null|c=~|d=#fff|e=")]
     [TestCase("Yaml", "a: |\n  x\n  y\nb: {c: d}", "a=x\ny\n|b/c=d")]
     [TestCase("Yaml", "a: &a {x: &one 1, y: 2}\nb:\n  y: *one\n  <<: [*a, {x: 3}]", "a/x=1|a/y=2|b/y=1|b/x=1")]

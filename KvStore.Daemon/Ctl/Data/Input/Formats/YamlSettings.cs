@@ -40,7 +40,7 @@ internal sealed class YamlSettings
         }
         catch (YamlException e)
         {
-            throw LineMessages.Fault(e.End.Line, $"not YAML: {JsonFields.Shown(e.Message.TrimEnd('.'))}");
+            throw LineMessages.Fault(e.End.Line, $"not YAML: {e.Message.TrimEnd('.')}");
         }
         catch (Exception e) when (e is InvalidOperationException or ArgumentException or OverflowException)
         {
