@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 

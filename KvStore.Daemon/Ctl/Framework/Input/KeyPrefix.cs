@@ -32,17 +32,6 @@ internal static class KeyPrefix
         throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
     }
 
-    /// <summary>Returns the warning for a prefix that also covers longer names, or null. The prefix user/4 covers user/42.</summary>
-    /// <param name="keys">Keys with the prefix, among which it looks for an example.</param>
-    public static string? OpenEndOf(byte[] prefix, IEnumerable<byte[]> keys)
-    {
-        if (!EndsWithinName(prefix)) return null;
-        if (EtcdKeys.Prefix.SequenceEqual(prefix)) return "the prefix '{etcd}' covers all keys of the etcd listener";
-        var longer = keys.FirstOrDefault(key => key.Length > prefix.Length && IsInName(key[prefix.Length]));
-        var example = longer is null ? "" : $", such as '{KeyText.Display(longer)}'";
-        return $"the prefix '{KeyText.Display(prefix)}' ends within a name, so it also covers longer names{example}";
-    }
-
     /// <summary>Returns the doubt about a prefix that covers a longer name, as user/4 covers user/42, or null.</summary>
     /// <param name="keys">The keys among which it looks for such a neighbour.</param>
     /// <param name="insistence">See <see cref="Doubt.Insistence"/>.</param>
@@ -97,13 +86,6 @@ internal static class KeyPrefix
         prefix.Count("//"u8) > prefix.Count("://"u8) || prefix.StartsWith("{}"u8)
             ? new Doubt($"the prefix '{KeyText.Display(prefix)}' has an empty part", "Check its variables", AsItIs)
             : null;
-
-    /// <summary>Returns the warning for a prefix in which a shell variable seems to have been empty, or null.</summary>
-    public static string? GapOf(ReadOnlySpan<byte> prefix)
-    {
-        var hasGap = prefix.Count("//"u8) > prefix.Count("://"u8) || prefix.StartsWith("{}"u8);
-        return hasGap ? $"the prefix '{KeyText.Display(prefix)}' has an empty part: check its shell variables" : null;
-    }
 
     /// <exception cref="UsageException">The prefix covers a neighbour, or a slip makes it miss all keys.</exception>
     private static async Task CheckAsync(
