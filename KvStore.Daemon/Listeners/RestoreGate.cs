@@ -11,9 +11,6 @@ namespace KvStore.Daemon.Listeners;
 /// </summary>
 internal static class RestoreGate
 {
-    /// <summary>The name in the <see cref="Hello"/> of a restore.</summary>
-    public const string ClientName = "kvctl snapshot restore";
-
     private static readonly RequestFault s_fault = new(
         KvError.Unavailable,
         "a restore has not finished, so the cluster has only a part of its data. If it was interrupted, repeat it with "
@@ -21,7 +18,7 @@ internal static class RestoreGate
 
     /// <summary>kvctl 0.7 has one name for all its commands, and must be able to finish what it has begun.</summary>
     public static bool Admits(Hello hello) =>
-        hello.Name == ClientName || hello.Name.StartsWith("kvctl 0.7.", StringComparison.Ordinal);
+        hello.Name == Hello.RestoreName || hello.Name.StartsWith("kvctl 0.7.", StringComparison.Ordinal);
 
     /// <summary>Returns null if the request may pass. Snapshots pass, and so does what only shows progress.</summary>
     public static RequestFault? FaultOf(Topology? topology, in RequestFrame request)

@@ -23,6 +23,9 @@ public enum ConnectionRole : byte
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Hello
 {
+    /// <summary>The <see cref="Name"/> of the one client that may use the data until a restore has finished.</summary>
+    internal const string RestoreName = "kvctl snapshot restore";
+
     private static ReadOnlySpan<byte> Magic => "KVD1"u8;
 
     public byte MinVersion { get; init; } = ProtocolVersion.Min;

@@ -60,7 +60,8 @@ internal sealed class RecipeTests
             """);
         var first = Task.Run(() => Run($"export TF_HTTP_RETRY_MAX=0\n{Apply} || true"));
         Eventually.Holds(() => File.Exists(PathOf("cloud")));
-        own.OutputOf("leases", "tofu/").ShouldContain("30d");
+        JsonElement.Parse(own.OutputOf("leases", "tofu/", "--json")).GetProperty("ttl_ms").GetInt64()
+            .ShouldBe(30 * TimeSpan.MillisecondsPerDay);
         foreach (var node in own.Nodes) node.Kill();
         File.WriteAllText(PathOf("ready"), "");
         Eventually.Holds(() => File.Exists(PathOf("errored.tfstate")));

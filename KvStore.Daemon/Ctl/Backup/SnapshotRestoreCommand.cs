@@ -4,8 +4,8 @@ using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
-using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup;
 
@@ -55,7 +55,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client =
-            await context.ConnectToAllAsync(context.ClientOptions with { Name = RestoreGate.ClientName });
+            await context.ConnectToAllAsync(context.ClientOptions with { Name = Hello.RestoreName });
         if (parse.GetValue(_onlyToken) is { } name)
             return await new TokenRestore(client, snapshot, context, parse.GetValue(_plan.Plan)).RunAsync(name);
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
@@ -15,12 +16,13 @@ internal sealed class TokenRevokeCommand : AdminCommand
 
     private readonly Argument<string> _name = Symbols.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Symbols.Flag("--if-present", "succeed without a change if there is no such token");
-    private readonly Option<bool> _yes = Symbols.Flag("--yes", "do not warn on a terminal if clients are connected");
+    private readonly Option<bool> _yes = Doubt.Option();
 
     public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")
     {
         Arguments.Add(_name);
         AddOptions(_ifPresent, _yes);
+        _yes.Hidden = true;
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;
@@ -33,12 +35,6 @@ internal sealed class TokenRevokeCommand : AdminCommand
         {
             var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
             TokenName.RefuseSecret(name, known, KvError.NotFound);
-        }
-
-        if (context.Streams.ErrorIsTerminal && !parse.GetValue(_yes))
-        {
-            var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
-            if (RiskOf(name, survey) is { } risk) context.Say($"kvctl: {risk}");
         }
 
         ChangeReply reply;

@@ -17,7 +17,10 @@ internal sealed class DisasterRecoveryTests
     {
         using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         var connection = cluster.Done("token", "create", "shop", "--prefix", "shop/").Out.Trim();
-        cluster.Done("bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill");
+        var filler = cluster.PathOf("filler.jsonl");
+        var lines = Enumerable.Range(0, 2000).Select(i => $$"""{"key":"filler/{{i}}","value":"v"}""");
+        await File.WriteAllLinesAsync(filler, lines);
+        cluster.Done("import", filler);
         await using var client = await KvClient.ConnectAsync(connection);
         await client.PutAsync("shop/1", "book", WriteOptions.Strong);
         var (exported, snapshot) = (cluster.Done("export").Out, cluster.PathOf("last.snapshot"));

@@ -59,10 +59,10 @@ internal sealed class ServiceTokenTests
             (ended.ExitCode, ended.Out).ShouldBe((7, "running\nstopped\n"), ended.Error);
     }
 
-    [TestCase("unanswered", "", true)]
-    [TestCase("forced --yes", "", false)]
-    [TestCase("scripted", null, false)]
-    public async Task Revoking_a_token_in_use_only_warns_on_a_terminal(string line, string? answer, bool warns)
+    [TestCase("unanswered", "")]
+    [TestCase("forced --yes", "")]
+    [TestCase("scripted", null)]
+    public async Task Revoking_a_token_in_use_meets_no_obstacle(string line, string? answer)
     {
         var name = line.Split(' ')[0];
         var options = KvClientOptions.Parse(_cluster.TokenFor(name));
@@ -71,9 +71,7 @@ internal sealed class ServiceTokenTests
         await using var client = await KvClient.ConnectAsync(
             options with { Endpoints = [_cluster["n3"].Endpoint], CoordinatorOnly = true });
         var run = await RevokeAsync(answer, line);
-        run.Error.ShouldNotContain("[y/N]");
-        run.Error.Contains($"the token {name} has 1 open connection.", StringComparison.Ordinal).ShouldBe(warns);
-        run.Code.ShouldBe(0, run.Error);
+        (run.Code, run.Error).ShouldBe((0, ""));
         _cluster.OutputOf("token", "list").ShouldNotContain($"{name}/");
     }
 

@@ -27,8 +27,8 @@ internal sealed class LoadRun(IReadOnlyList<KvClient> clients, LoadPlan plan, Ca
 
     /// <summary>Stores every key once, by fast writes.</summary>
     /// <exception cref="KvException">A write was refused.</exception>
-    public Task FillAsync() =>
-        LoadGenerator.FillAsync(plan.Keys, FillAtOnce, (loop, key) => PutAsync(loop, key, WriteOptions.Fast, interrupted), interrupted);
+    public Task FillAsync() => LoadGenerator.FillAsync(
+        plan.Keys, FillAtOnce, (loop, key) => PutAsync(loop, key, WriteOptions.Fast, interrupted), interrupted);
 
     /// <summary>Runs the load to its end, or until interrupted.</summary>
     public async Task<BenchResult> MeasureAsync()

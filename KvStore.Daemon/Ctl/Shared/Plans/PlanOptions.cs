@@ -24,7 +24,7 @@ internal sealed class PlanOptions
 
     /// <summary>Values appear only on a terminal or on request, so that secrets stay out of logs.</summary>
     public PlanDetail DetailOf(ParseResult parse, CtlContext context) =>
-        SecretKeys.AreMasked(parse.GetValue(ShowSecrets), context) ? PlanDetail.MaskedValues
-        : parse.GetValue(Diff) || context.Streams.OutIsTerminal ? PlanDetail.Values
-        : PlanDetail.Keys;
+        !parse.GetValue(Diff) && !context.Streams.OutIsTerminal ? PlanDetail.Keys
+        : SecretKeys.AreMasked(parse.GetValue(ShowSecrets), context) ? PlanDetail.MaskedValues
+        : PlanDetail.Values;
 }

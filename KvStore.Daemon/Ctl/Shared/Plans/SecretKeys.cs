@@ -16,13 +16,10 @@ internal static partial class SecretKeys
     private static readonly string[] s_lastWords = ["key", "token", "pass", "pwd", "pem", "dsn"];
 
     public static Option<bool> Option() =>
-        Symbols.Flag("--show-secrets", "on a terminal, also show the values whose keys look like secrets");
+        Symbols.Flag("--show-secrets", "also show the values that look like secrets");
 
-    /// <summary>
-    /// Whether secrets are masked: only in text for a terminal, and unless the user asks to see them.
-    /// </summary>
-    public static bool AreMasked(bool isAsked, CtlContext context) =>
-        !isAsked && context.Streams.OutIsTerminal && !context.Settings.Json;
+    /// <summary>Text is masked even in a pipe, which often ends in a log. JSON is for programs.</summary>
+    public static bool AreMasked(bool isAsked, CtlContext context) => !isAsked && !context.Settings.Json;
 
     public static bool Matches(ReadOnlySpan<byte> key)
     {

@@ -34,6 +34,6 @@ internal sealed class MisspeltZoneTests
             isTerminal,
             [
                 "cluster", "rebalance", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries),
-                .. zones.Split(' ').Select((zone, at) => $"--zone=n{at + 1}={zone}"),
+                .. zones.Split(' ').Select((zone, at) => $"--zone=sim{at + 1}={zone}"),
             ]);
 }

@@ -168,7 +168,8 @@ public sealed class BenchCommandTests
     public async Task Keys_that_it_cannot_delete_are_a_failure()
     {
         await using var gateway = new SimGateway();
-        var (writes, full) = (0, ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+        var full = new ErrorReply { Code = KvError.DiskFull, Message = "full", Outcome = Outcome.NotApplied };
+        var writes = 0;
         gateway.BeforeWrite = () => ++writes > 1 ? ScriptedReply.Of(FrameType.Error, full.Encode) : null;
         var run = await gateway.RunAsync(isTerminal: false, "bench", "--ops", "1", "--mix", "put=1");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);

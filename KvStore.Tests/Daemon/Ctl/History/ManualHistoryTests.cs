@@ -196,6 +196,10 @@ internal sealed class ManualHistoryTests
         (await scene.Gateway.RunAsync(isTerminal: true, show)).Out.ShouldNotContain("hunter2");
         (await scene.Gateway.RunAsync(isTerminal: true, "rollback", "app/DB_PASSWORD", "--plan")).Out.ShouldNotContain("hunter2");
         (await scene.Gateway.RunAsync(isTerminal: true, [.. show, "--show-secrets"])).Out.ShouldContain("hunter2");
+        (await scene.RunAsync(show)).Out.ShouldNotContain("hunter2");
+        (await scene.RunAsync("rollback", "app/DB_PASSWORD", "--plan", "--diff")).Out.ShouldContain(SecretKeys.Mask);
+        (await scene.RunAsync([.. show, "--json"])).Out.ShouldContain("hunter2");
+        show = [.. show, "--show-secrets"];
         (await scene.RunAsync(show)).Out.ShouldContain("hunter2");
 
         (await scene.RunAsync("history", "purge", "--prefix", "app/")).Out.ShouldMatch("deleted: 2.\nCopies remain in backups.*\nCurrent values stay");
