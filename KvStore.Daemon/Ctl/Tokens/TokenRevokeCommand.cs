@@ -12,8 +12,6 @@ namespace KvStore.Daemon.Ctl.Tokens;
 /// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
 internal sealed class TokenRevokeCommand : AdminCommand
 {
-    private const string Effect = "Its clients lose access, and the services that kvctl runs with it stop";
-
     private readonly Argument<string> _name = Symbols.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Symbols.Flag("--if-present", "succeed without a change if there is no such token");
     private readonly Option<bool> _yes = Doubt.Option();
@@ -59,19 +57,5 @@ internal sealed class TokenRevokeCommand : AdminCommand
 
         context.Print(ClusterChangeDocument.Json(reply, isPlan: false).Flag("changed", true), $"{name} is revoked. Its connections close within a second.\n");
         return ExitCode.Done;
-    }
-
-    /// <summary>Returns null if a loss of rights is known to disconnect no client.</summary>
-    internal static string? RiskOf(string name, TokenSurvey survey, string effect = Effect)
-    {
-        if (survey.Known.Tokens.FirstOrDefault(token => token.Name == name) is not { } revoked) return null;
-        if (survey.UseOf(revoked).Connections is > 0 and var count)
-        {
-            return $"the token {name} has {count} open {(count == 1 ? "connection" : "connections")}. {effect}";
-        }
-
-        return survey.Silent.Count == 0
-            ? null
-            : $"{Spoken.And(survey.Silent)} did not respond, so clients may be connected there with the token {name}";
     }
 }

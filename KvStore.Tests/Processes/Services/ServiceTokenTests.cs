@@ -86,15 +86,6 @@ internal sealed class ServiceTokenTests
         }
     }
 
-    [Test]
-    public void A_silent_node_may_have_clients_of_a_token()
-    {
-        var known = new TokensReply(IsSecured: true, [new AccessToken("shop", AccessRole.Write) { Hash = default }]);
-        var survey = new TokenSurvey(known, new Dictionary<string, TokenUse>(), Silent: ["n3"]);
-        TokenRevokeCommand.RiskOf("shop", survey).ShouldStartWith("n3 did not respond");
-        TokenRevokeCommand.RiskOf("missing", survey).ShouldBeNull();
-    }
-
     [TestCase("KVCTL_ENDPOINTS")]
     [TestCase("KVCTL_TOKEN_FILE")]
     public async Task An_empty_variable_does_not_fall_back_to_the_credential(string variable)

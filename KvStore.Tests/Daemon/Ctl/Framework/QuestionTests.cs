@@ -19,27 +19,15 @@ internal sealed partial class QuestionTests
     {
         var places = SourceFiles.With(".cs").Where(file => file.Project == "KvStore.Daemon")
             .SelectMany(file => Prompt().Matches(file.Text).Select(_ => Path.GetFileNameWithoutExtension(file.Path)))
-            .CountBy(name => name);
-        var listed = new Dictionary<string, int>
-        {
-            ["ClusterJoinCommand"] = 3,
-            ["ClusterRecoverCommand"] = 2,
-            ["Confirmation"] = 3,
-            ["CopyCommand"] = 1,
-            ["CtlStreams"] = 4,
-            ["EditCommand"] = 2,
-            ["HistoryPolicyCommands"] = 2,
-            ["HistoryPurgeCommand"] = 1,
-            ["ImportCommand"] = 1,
-            ["LiveScreen"] = 2,
-            ["PlanRun"] = 1,
-            ["RevertingCommand"] = 1,
-            ["SnapshotSource"] = 1,
-            ["SyncCommand"] = 2,
-            ["TerminalEcho"] = 1,
-        };
-        places.Where(place => place.Value > listed.GetValueOrDefault(place.Key))
-            .ShouldBeEmpty("Refuse a doubt instead. See 'Questions' in docs/reference/command-line.md.");
+            .CountBy(name => name).Select(place => $"{place.Key} {place.Value}").Order(StringComparer.Ordinal);
+        places.ShouldBe(
+            [
+                "ClusterJoinCommand 3", "ClusterRecoverCommand 2", "Confirmation 3", "CtlStreams 4", "EditCommand 2",
+                "HistoryPolicyCommands 2", "HistoryPurgeCommand 1", "LiveScreen 2", "PlanRun 1", "RevertingCommand 1",
+                "SnapshotSource 1", "SyncCommand 1", "TerminalEcho 1",
+            ],
+            Case.Sensitive,
+            "Refuse a doubt instead. See 'Questions' in docs/reference/command-line.md.");
     }
 
     [Test]
