@@ -103,12 +103,12 @@ _kvctl() {
     esac
     case "$path" in
         '') words='put get delete add scan batch outcome export import sync copy edit history undo rollback conflicts exec watch services lock register run-once cluster op node snapshot token explain top du leases doctor check bench repair gc help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
-        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --yes --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --age-identity --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'delete') asks=keys words='--prefix --yes --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'add') asks=keys words='--min --max --ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --show-secrets --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -140,7 +140,7 @@ _kvctl() {
         'cluster invite') words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster replace') asks=nodes words='--plan --zone --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster leave') asks=nodes words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster rebalance') words='--plan --detach --weight --zone --prefer-zone --no-prefer-zone --regroup --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster rebalance') words='--plan --detach --weight --zone --prefer-zone --no-prefer-zone --regroup --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster rebuild') words='--plan --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster recover') words='--lost --plan --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster acknowledge') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -168,18 +168,18 @@ _kvctl() {
         'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot verify') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot restore') words='--at --merge --tokens --only-token --key --prefix --overwrite --plan --diff --show-secrets --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot restore') words='--at --merge --tokens --only-token --key --prefix --overwrite --plan --diff --show-secrets --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot export') words='--at --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot copy') words='--keep --track --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token') words='create derive list update rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token update') words='--role --prefix --read-prefix --add-prefix --add-read-prefix --no-read-prefix --all-keys --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token update') words='--role --prefix --read-prefix --add-prefix --add-read-prefix --no-read-prefix --all-keys --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token rotate') words='--expires --finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token revoke') words='--if-present --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token revoke') words='--if-present --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'top') words='--by --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'du') asks=keys words='--limit --separator --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
