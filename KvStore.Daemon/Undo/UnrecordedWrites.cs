@@ -32,7 +32,8 @@ internal sealed class UnrecordedWrites(
             if (record.Lease != 0 || record.Revision.WallMs <= point.LatestMs || planned.Contains(record.Key)) continue;
             if (plan.Policies.Find(record.Key.Span) is not { IsManual: true }) continue;
             if (isLeftAlone is not null && await isLeftAlone(record.Key)) continue;
-            if (steps.Count == MaxNamedKeys) return [.. steps, new(prefix) { Obstacle = Obstacle.MoreUnrecorded(prefix) }];
+            if (steps.Count == MaxNamedKeys)
+                return [.. steps, new(prefix) { Obstacle = Obstacle.MoreUnrecorded(prefix) }];
             steps.Add(new UndoStep(record.Key.ToArray()) { Obstacle = Obstacle.Unrecorded(record.Key) });
         }
 

@@ -95,7 +95,7 @@ public sealed record KvClientOptions
     /// Returns the default options for the cluster that KVCTL_ENDPOINTS, KVCTL_TOKEN_FILE or the systemd credential kvd names, as for kvctl. Without any of
     /// them, it is the development cluster at 127.0.0.1:7400.
     /// </summary>
-    /// <exception cref="FormatException">A variable is empty or malformed, or the token file cannot be read.</exception>
+    /// <exception cref="FormatException">A variable is empty or malformed, or the token file is unreadable.</exception>
     public static KvClientOptions FromEnvironment() =>
         ConnectionSource.Find(Environment.GetEnvironmentVariable) ?? new KvClientOptions { Endpoints = [$"127.0.0.1:{ConnectionString.UsualPort}"] };
 }

@@ -22,7 +22,9 @@ public enum RecordedChangeKind : byte
 /// <summary>One change of a key, and the record that it left.</summary>
 public sealed record RecordedChange
 {
-    /// <summary>A change holds a value up to this size. A larger one is stored apart, and is read only on demand.</summary>
+    /// <summary>
+    /// A change holds a value up to this size. A larger one is stored apart, and is read only on demand.
+    /// </summary>
     internal const int MaxValueBytes = 256 << 10;
 
     private const byte FoundFlag = 1;

@@ -99,7 +99,7 @@ internal readonly record struct HistoryRoom(long Bytes, long ReturningBytes);
 
 /// <summary>
 /// A page of key histories.
-/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock, u64 and u64 room, u64 others, u64 large</code>
+/// <code>policies, u64 bytes, bytes16 next, list of histories, u64 clock, u64 and u64 room, two u64 sizes</code>
 /// </summary>
 /// <param name="Policies">Those of the partition that apply to the key or the prefix.</param>
 /// <param name="Bytes">The size of all key histories in the partition. 0 unless the prefix is empty.</param>

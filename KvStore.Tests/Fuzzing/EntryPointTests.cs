@@ -43,7 +43,7 @@ public sealed partial class EntryPointTests
         ["WatchCopy.TakeUpdate"] = "gets a message for people, and decodes nothing",
         ["ReturnedValues.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
         ["NotifySocket.Open"] = "names a socket, and decodes nothing",
-        ["ExistingKeys.TakeFromAsync"] = "looks keys up, and decodes nothing",
+        ["EncryptedKey.CheckAsync"] = "passes a value to AgeFile and ForeignCiphertext",
         ["LockContention.TakeTurn"] = "compares two keys, and decodes nothing",
         ["EtcdHistory.ReadAtAsync"] = "passes a key on, and decodes nothing",
         ["PlannedEtcdHistory.Read"] = "looks a key up, and decodes nothing",

@@ -15,6 +15,7 @@ internal sealed class EntryKindsTests
             // The kinds are public, so they keep their released names.
             EntryKind.HistoryTrim => "EtcdHistoryTrimEntry",
             EntryKind.HistoryPolicy => "KeyHistoryPolicyEntry",
+            EntryKind.LargeValueTrim => "KeyHistoryTrimEntry",
             _ => $"{kind}Entry",
         });
 

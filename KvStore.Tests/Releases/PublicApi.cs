@@ -25,7 +25,8 @@ internal static class PublicApi
         var name = type.FullName!.Split('.', 3)[^1];
         yield return $"{name} is {(type.IsEnum ? "enum" : type.IsValueType ? "struct" : type.IsInterface ? "interface" : "class")}";
         foreach (var implemented in type.GetInterfaces().Where(_ => !type.IsEnum)) yield return $"{name} implements {NameOf(implemented)}";
-        foreach (var member in type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && IsVisible(member)))
+        var members = type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && IsVisible(member));
+        foreach (var member in members)
             foreach (var line in LinesOf(member)) yield return $"{name}: {line}";
     }
 

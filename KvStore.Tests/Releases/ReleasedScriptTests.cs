@@ -4,7 +4,9 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Releases;
 
-/// <summary>everyday.sh passes with the newest release, and with this build. The script checks its own results.</summary>
+/// <summary>
+/// everyday.sh passes with the newest release, and with this build. The script checks its own results.
+/// </summary>
 [Slow]
 [Parallelizable]
 internal sealed class ReleasedScriptTests

@@ -21,7 +21,8 @@ internal sealed class SurfaceTests
     public void Commands_and_flags_stay()
     {
         var (kvd, kvctl) = (DaemonCommands.Tree(), new CommandTree().Root);
-        Lost("command", [.. Commands(kvd, "kvd").Concat(Commands(kvctl, "kvctl")).Select(found => found.Path)]).ShouldBeEmpty();
+        Lost("command", [.. Commands(kvd, "kvd").Concat(Commands(kvctl, "kvctl")).Select(found => found.Path)])
+            .ShouldBeEmpty();
         Lost("flag", [.. Commands(kvd, "kvd").Concat(Commands(kvctl, "kvctl")).SelectMany(found => found.Options
             .SelectMany(option => option.Aliases.Append(option.Name)).Select(name => $"{found.Path} {name}"))]).ShouldBeEmpty();
     }
@@ -29,7 +30,8 @@ internal sealed class SurfaceTests
     /// <summary>DocumentTests checks that the documents have what their schemas say.</summary>
     [Test]
     public void Fields_stay_with_their_types() =>
-        Lost("field", [.. Schemas.Names.SelectMany(name => Fields(JsonElement.Parse(Schemas.Find(name)!), $"{name} "))]).ShouldBeEmpty();
+        Lost("field", [.. Schemas.Names.SelectMany(name => Fields(JsonElement.Parse(Schemas.Find(name)!), $"{name} "))])
+            .ShouldBeEmpty();
 
     [Test]
     public void Settings_stay() => Lost("setting", [.. Settings.All.Select(setting => setting.Key)]).ShouldBeEmpty();
@@ -38,7 +40,8 @@ internal sealed class SurfaceTests
     public void The_fields_of_storage_inspect_stay()
     {
         using var release = new Release(Release.Compatible.First());
-        Lost("storage", [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")]).ShouldBeEmpty();
+        Lost("storage", [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")])
+            .ShouldBeEmpty();
     }
 
     /// <summary>ReferencePageTests checks that this file describes today's routes.</summary>

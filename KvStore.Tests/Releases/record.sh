@@ -233,7 +233,9 @@ surface() {
   done
 }
 
-repair_n6() { ctl cluster rebuild && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'; }
+repair_n6() {
+  ctl cluster rebuild && ctl cluster ring --json | jq -e '.nodes[] | select(.name == "n6") | .absent and .replicas == 0'
+}
 
 n6_is_stale() { [[ $(grep -c 'keeps its stale replica' n6.log) == 8 ]]; }
 

@@ -25,7 +25,9 @@ internal sealed class SystemUsage
     /// <summary>When each large value of the key histories was replaced, and its size.</summary>
     public (long ReplacedMs, int Bytes)[] LargeValues { get; set; } = [];
 
-    /// <summary>The large values that were replaced by this time must go. Any partition of the node may set it.</summary>
+    /// <summary>
+    /// The large values that were replaced by this time must go. Any partition of the node may set it.
+    /// </summary>
     public long LargeCutoffMs { get; set; }
 
     /// <summary>The last limit for the key histories of all partitions that this node leads.</summary>

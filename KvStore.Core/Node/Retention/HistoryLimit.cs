@@ -54,19 +54,6 @@ internal sealed class HistoryLimit(NodeContext context, Heartbeats heartbeats, L
         static long SpareOf(StatusReply report) => (long)report.FreeBytes - (long)report.ReserveBytes;
 
         long Of(long spare) => spare < -FreedFactor * (bytes + others.Sum()) ? Unlimited
-            : Math.Max(HistorySpace.MinBytes, ShareOf([bytes, .. others], spare / HistorySpace.Divisor));
-    }
-
-    /// <summary>Returns the size to which the largest parts must shrink, so that all fit into a limit together.</summary>
-    public static long ShareOf(IEnumerable<long> sizes, long limit)
-    {
-        long[] sorted = [.. sizes.Order()];
-        for (var i = 0; i < sorted.Length - 1 && sorted[i] <= limit / (sorted.Length - i); i++)
-        {
-            limit -= sorted[i];
-            sorted[i] = -1;
-        }
-
-        return limit / Math.Max(1, sorted.Count(size => size >= 0));
+            : Math.Max(HistorySpace.MinBytes, HistorySpace.ShareOf([bytes, .. others], spare / HistorySpace.Divisor));
     }
 }

@@ -75,7 +75,9 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
         return Find(view, key, maxValueBytes, out last);
     }
 
-    /// <summary>Returns a stored value that is too large to copy on the event loop. Null if that is the thread.</summary>
+    /// <summary>
+    /// Returns a stored value that is too large to copy on the event loop. Null if that is the thread.
+    /// </summary>
     public byte[]? FindLarge(byte[] key)
     {
         NeedsDisk |= !mayWait;

@@ -44,7 +44,8 @@ internal sealed class EditCommand : CtlCommand
         await using var client = await context.ConnectAsync();
         var stored = await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, context.Interrupted);
         if (stored.Lease != 0) throw new UsageException("the record has a lease, so it belongs to a running program. 'kvctl put' would replace it");
-        if (stored.Value.Span.Contains((byte)0)) throw new UsageException("the value is binary: change it with 'kvctl put KEY - < FILE'");
+        if (stored.Value.Span.Contains((byte)0))
+            throw new UsageException("the value is binary: change it with 'kvctl put KEY - < FILE'");
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         plan.Add(key, stored);
 

@@ -42,7 +42,8 @@ internal sealed class ImportUndo(KvClient client, byte[] prefix, WriteMode mode,
         if (isLarge && writes.TrueForAll(write => write.OldBytes is null)) return await LoadAsync();
         if (keepsExisting)
         {
-            Existing = new(writes.Where(write => write.OldBytes is not null).Select(write => write.Key), KeyComparer.Instance);
+            Existing = writes.Where(write => write.OldBytes is not null).Select(write => write.Key)
+                .ToHashSet(KeyComparer.Instance);
             writes.RemoveAll(write => write.OldBytes is not null);
         }
 
@@ -52,7 +53,9 @@ internal sealed class ImportUndo(KvClient client, byte[] prefix, WriteMode mode,
         return undo;
     }
 
-    /// <summary>Returns the size of each key's value, of one key more than a stamp allows, and their common prefix.</summary>
+    /// <summary>
+    /// Returns the size of each key's value, of one key more than a stamp allows, and their common prefix.
+    /// </summary>
     private static async Task<(Dictionary<ReadOnlyMemory<byte>, int> Sizes, byte[] Scope, long Bytes)> SizesAsync(
         IAsyncEnumerable<WriteOperation> puts)
     {

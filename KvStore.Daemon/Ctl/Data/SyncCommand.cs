@@ -44,7 +44,7 @@ internal sealed class SyncCommand : CtlCommand
         (string word, out string? format) => (format = word) is "env" or "dotenv" or "json" or "yaml" or "csv",
         otherwise: null);
 
-    public SyncCommand() : base("sync", "make a prefix equal to a directory or a file of settings", Examples)
+    public SyncCommand() : base("sync", "make a prefix equal to a directory or a file", Examples)
     {
         Arguments.Add(_source);
         Arguments.Add(_prefix);

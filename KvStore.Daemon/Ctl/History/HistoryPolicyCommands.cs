@@ -61,14 +61,18 @@ internal sealed class HistoryEnableCommand : AdminCommand
         return ExitCode.Done;
     }
 
-    /// <summary>Refuses a new policy that deletes past values as a side effect. A lower limit says that it does.</summary>
-    private static async Task ConfirmAsync(KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
+    /// <summary>
+    /// Refuses a new policy that deletes past values as a side effect. A lower limit says that it does.
+    /// </summary>
+    private static async Task ConfirmAsync(
+        KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
     {
         if (present.IsManual != next.IsManual) Doubt.Refuse(await LossOfAsync(client, present, next, context), context);
         else if (next.Keep < present.Keep || next.ForMs < present.ForMs)
         {
             await Confirmation.AskAsync(context, $"These keys have kept {present.Keep} changes for "
-                + $"{DurationText.Format((long)present.ForMs)}. The lower limit deletes past values for good. Continue?");
+                + $"{DurationText.Format((long)present.ForMs)}. "
+                + "The lower limit deletes past values for good. Continue?");
         }
     }
 
@@ -86,7 +90,8 @@ internal sealed class HistoryEnableCommand : AdminCommand
         if (lost is null) return null;
         return new Doubt(
             $"the new history begins empty, which deletes past values, such as those of {Obstacle.Quoted(lost.Key)}",
-            present.IsManual ? "Run 'sudo kvctl cluster finalize-upgrade' first" : "Keep --all, which has manual changes, too",
+            present.IsManual ? "Run 'sudo kvctl cluster finalize-upgrade' first"
+                : "Keep --all, which has manual changes, too",
             "delete them");
     }
 }

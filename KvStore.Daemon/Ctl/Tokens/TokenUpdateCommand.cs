@@ -87,7 +87,7 @@ internal sealed class TokenUpdateCommand : AdminCommand
         };
     }
 
-    /// <summary>Whoever names new prefixes for a token in use may have meant to add them.</summary>
+    /// <summary>A user who names new prefixes for a token in use may have meant to add them.</summary>
     private static Doubt? DoubtOfSwap(AccessToken old, AccessToken wanted, TokenSurvey survey)
     {
         var (before, after) = (old with { Role = AccessRole.Read }, wanted with { Role = AccessRole.Read });

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
-using KvStore.Core.Node.Retention;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
@@ -292,8 +292,8 @@ internal sealed class KeyHistoryTests(bool isCold)
     [Test]
     public void Only_the_largest_parts_shrink_to_their_share()
     {
-        HistoryLimit.ShareOf([10, 500, 20, 900], 100).ShouldBe(35);
-        HistoryLimit.ShareOf([10, 20, 0], 100).ShouldBeGreaterThanOrEqualTo(20);
+        HistorySpace.ShareOf([10, 500, 20, 900], 100).ShouldBe(35);
+        HistorySpace.ShareOf([10, 20, 0], 100).ShouldBeGreaterThanOrEqualTo(20);
     }
 
     private static HistoryPolicy Policy(string prefix, int keep = 20) => new(Records.Key(prefix), (ushort)keep, 60_000);

@@ -26,7 +26,7 @@ internal sealed class NewerReleaseTests
     private const int Condition = -9;
     private const int OperationFlags = -8;
 
-    [TestCase(EntryKind, 9, "log entry kind 9")]
+    [TestCase(EntryKind, 99, "log entry kind 99")]
     [TestCase(EntryFlags, 8, "log entry flag 8")]
     [TestCase(OperationKind, 9, "operation 9")]
     [TestCase(Condition, 6, "condition 6")]

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.KeyHistories.Retention;
+using KvStore.Core.Node.KeyHistories.Replicas;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
@@ -48,7 +48,9 @@ internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IReques
             Send(FrameType.KeyHistoryReply, page.Encode);
         });
 
-        /// <summary>Says how much the history keeps of a command, so that a client knows whether it has an undo.</summary>
+        /// <summary>
+        /// Says how much the history keeps of a command, so that a client knows whether it has an undo.
+        /// </summary>
         private KeyHistoryReply WithRooms(KeyHistoryReply page)
         {
             var (node, own) = (Coordinator.ThisNode, Coordinator.Reads.Status(Partition)?.Usage);

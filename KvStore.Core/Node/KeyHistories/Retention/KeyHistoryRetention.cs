@@ -104,7 +104,7 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
         do cursor = HeadScan.Step(system, [], cursor, AddParts);
         while (cursor.Length > 0);
 
-        var bytes = HistoryLimit.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
+        var bytes = HistorySpace.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
         foreach (var (policy, parts) in freed) _trims![policy.Prefix].Of(isManual).ShrinkTo(bytes, parts);
 
         bool AddParts(KeyHistoryHead head)

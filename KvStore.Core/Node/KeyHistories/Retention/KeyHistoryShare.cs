@@ -1,3 +1,4 @@
+using KvStore.Core.Node.KeyHistories.Replicas;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Retention;
@@ -56,8 +57,9 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
 
     private long ManualExcess(List<SystemUsage> all, long room)
     {
-        var share = HistoryLimit.ShareOf(all.Select(usage => usage.ManualHistoryBytes), room);
-        return _usage.ManualHistoryBytes <= share ? 0 : _usage.ManualHistoryBytes - KeyHistoryBudget.TrimmedSizeOf(share);
+        var share = HistorySpace.ShareOf(all.Select(usage => usage.ManualHistoryBytes), room);
+        return _usage.ManualHistoryBytes <= share ? 0
+            : _usage.ManualHistoryBytes - KeyHistoryBudget.TrimmedSizeOf(share);
     }
 
     private long OrdinaryExcess(in ReadView system, List<SystemUsage> others, long limit, long ofDisks)
@@ -83,7 +85,7 @@ internal sealed class KeyHistoryShare(NodeContext context, HistoryLimit limits, 
         if (Counted <= share) return 0;
         return Counted - Math.Max(KeyHistoryBudget.TrimmedSizeOf(share), isReduced ? floor : 0);
 
-        long ShareOf(long all) => HistoryLimit.ShareOf(
+        long ShareOf(long all) => HistorySpace.ShareOf(
             others.Select(other => Math.Min(other.CountedBytes, other.OrdinaryHistoryBytes)).Append(Counted), all);
     }
 

@@ -39,7 +39,7 @@ internal enum HeadForm : byte
 /// A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
 /// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
 /// At feature level 5, its <see cref="HeadForm"/> follows, unless that is plain, and u16 inherited items if it is converted.
-/// At level 8, an item with a <see cref="LargeValue"/> is followed by one for that value, whose slot has the highest bit.
+/// At level 8, an item with a <see cref="LargeValue"/> is followed by a row for that value. Its slot has bit 15.
 /// </summary>
 internal sealed class KeyHistoryHead(byte[] key, ulong firstIndex, uint number)
 {

@@ -54,7 +54,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         }
 
         var valueBytes = request.OmitsValues ? 0 : RecordedChange.MaxValueBytes;
-        var lookup = view.Records.Find(request.Prefix.Span, includeOverlay: false, valueBytes, out var info, out var value);
+        var lookup = view.Records.Find(
+            request.Prefix.Span, includeOverlay: false, valueBytes, out var info, out var value);
         var stored = PlannedRecord.Of(view.Records, lookup, info, value, policy.IsManual ? NowMs : policy.CompleteMs);
 
         // A compaction may have dropped the value of a record that has expired since.
@@ -67,7 +68,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
     private KeyHistoryHead? HeadOfKey()
     {
         var headKey = KeyHistoryHead.KeyOf(request.Prefix.Span);
-        if (!view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) || info.IsTombstone) return null;
+        if (!view.System.TryGet(headKey, includeOverlay: false, out var info, out var value) || info.IsTombstone)
+            return null;
         var head = KeyHistoryHead.Decode(headKey, value).Under(_policies.Find(request.Prefix.Span));
         return IsShown(head) ? head : null;
     }
@@ -78,7 +80,8 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         foreach (var item in head.Items.Where(item => item.Large is not null))
         {
             if (ChangeOf(head, item) is var change && change.Revision.Index != request.Index) continue;
-            Invariant.Check(view.System.TryGet(LargeValue.KeyOf(head, item), includeOverlay: false, out _, out var value));
+            var key = LargeValue.KeyOf(head, item);
+            Invariant.Check(view.System.TryGet(key, includeOverlay: false, out _, out var value));
             _keys.Add(new KeyHistory(head.Key, head.CompleteMs, [change with { Value = value.ToArray() }]));
             return;
         }

@@ -7,7 +7,9 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.KeyHistories.StateMachine;
 
-/// <summary>The size of a partition's key histories, as three u64. Trailing zeros after the first are left out.</summary>
+/// <summary>
+/// The size of a partition's key histories, as three u64. Trailing zeros after the first are left out.
+/// </summary>
 /// <param name="Bytes">All heads and changes.</param>
 /// <param name="ManualBytes">The manual ones among them.</param>
 /// <param name="LargeBytes">Each <see cref="LargeValue"/>. The other two sizes leave them out.</param>

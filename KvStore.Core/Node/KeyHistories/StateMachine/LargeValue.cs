@@ -17,7 +17,8 @@ internal readonly record struct LargeValue(long ReplacedMs, int Bytes)
 
     private const byte Prefix = (byte)'w';
 
-    public static byte[] KeyOf(KeyHistoryHead head, KeyHistoryItem item) => [Prefix, .. head.KeyOf(item.Slot).AsSpan(1)];
+    public static byte[] KeyOf(KeyHistoryHead head, KeyHistoryItem item) =>
+        [Prefix, .. head.KeyOf(item.Slot).AsSpan(1)];
 
     /// <summary>Lists those of a partition, without reading them. It may block on the disk.</summary>
     public static LargeValue[] AllIn(in ReadView system)
@@ -28,7 +29,9 @@ internal readonly record struct LargeValue(long ReplacedMs, int Bytes)
         return [.. all];
     }
 
-    /// <summary>Stores the value of a head's last change, and drops the oldest ones beyond the limit of a key.</summary>
+    /// <summary>
+    /// Stores the value of a head's last change, and drops the oldest ones beyond the limit of a key.
+    /// </summary>
     public static void Keep(IRecordWriter store, in CommittedEntry entry, KeyHistoryHead head, byte[] value)
     {
         head.Items[^1] = head.Items[^1] with { Large = new(entry.Revision.Timestamp.WallMs, value.Length) };

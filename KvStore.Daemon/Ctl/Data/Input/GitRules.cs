@@ -83,7 +83,7 @@ internal sealed class GitRules(CancellationToken cancellation)
         }
     }
 
-    /// <summary>Whoever names such a directory, as the output of a build, means its files.</summary>
+    /// <summary>A user who names such a directory, as the output of a build, means its files.</summary>
     private async Task<bool> IsIgnoredAsWholeAsync(string folder) =>
         await GitIndex.IgnoresAnyNameAsync(folder, cancellation)
         && (await GitIndex.UntrackedAsync(folder, ignored: false, cancellation)).All(IsPlaceholder);

@@ -3,7 +3,7 @@ namespace KvStore.Daemon.Ctl.Data.Input;
 /// <summary>Which files <see cref="FileDoubts"/> doubts. Each level includes those before it.</summary>
 internal enum Scrutiny
 {
-    /// <summary>Somebody has added the file to git, so only damage counts.</summary>
+    /// <summary>Git tracks the file, so only damage counts.</summary>
     Tracked,
 
     /// <summary>The file may also be a stray one, such as a swap file or a local .env.</summary>

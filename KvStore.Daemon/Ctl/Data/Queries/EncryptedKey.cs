@@ -25,7 +25,7 @@ internal static class EncryptedKey
         limit.CancelAfter(isFast ? s_fastTimeout : context.Settings.Timeout / 4);
         try
         {
-            var read = new ReadOptions(isFast ? ReadConsistency.Local : ReadConsistency.Quorum, WireRevision.None);
+            var read = new ReadOptions(ReadConsistency.Local, WireRevision.None);
             var stored = await client.GetAsync(key.AsMemory(), read, limit.Token);
             if (IsCiphertext(stored.Value.Span)) Doubt.Refuse(s_disclosure, context);
         }

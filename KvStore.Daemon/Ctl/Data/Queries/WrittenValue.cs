@@ -14,7 +14,9 @@ internal readonly record struct WrittenValue(KeyWrite Write, UInt128 Hash)
     public static WrittenValue Of(WriteOperation put) =>
         new(new KeyWrite(put.Key.ToArray(), put.Value.Length), XxHash128.HashToUInt128(put.Value.Span));
 
-    /// <summary>Returns a key that has another value than it is to get, or null. It reads only values of equal size.</summary>
+    /// <summary>
+    /// Returns a key that has another value than it is to get, or null. It reads only values of equal size.
+    /// </summary>
     public static async Task<ReadOnlyMemory<byte>?> FirstReplacingAsync(
         WrittenValue[] values, WriteMode mode, KvClient client, CtlContext context)
     {

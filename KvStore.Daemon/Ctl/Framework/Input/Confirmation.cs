@@ -3,8 +3,8 @@ using KvStore.Daemon.Input;
 namespace KvStore.Daemon.Ctl.Framework.Input;
 
 /// <summary>
-/// The question before a deletion. Scripts have terminals, too, so no command gets a new question: a <see cref="Doubt"/>
-/// is refused instead. The manual lists all questions.
+/// The question before a deletion. Scripts have terminals, too, so no command gets a new question: a
+/// <see cref="Doubt"/> is refused instead. The manual lists all questions.
 /// </summary>
 internal static class Confirmation
 {

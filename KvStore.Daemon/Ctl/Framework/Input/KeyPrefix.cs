@@ -32,7 +32,9 @@ internal static class KeyPrefix
         throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
     }
 
-    /// <summary>Returns the doubt about a prefix that covers a longer name, as user/4 covers user/42, or null.</summary>
+    /// <summary>
+    /// Returns the doubt about a prefix that covers a longer name, as user/4 covers user/42, or null.
+    /// </summary>
     /// <param name="keys">The keys among which it looks for such a neighbour.</param>
     /// <param name="insistence">See <see cref="Doubt.Insistence"/>.</param>
     public static Doubt? NeighbourOf(byte[] prefix, IEnumerable<byte[]> keys, string insistence)

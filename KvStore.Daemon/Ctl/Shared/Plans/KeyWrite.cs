@@ -12,7 +12,9 @@ internal readonly record struct KeyWrite(ReadOnlyMemory<byte> Key, int NewBytes,
     public static ReadConsistency ConsistencyOf(WriteMode mode) =>
         mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local;
 
-    /// <summary>Adds the sizes of the stored values, without reading those. A record with a lease counts as absent.</summary>
+    /// <summary>
+    /// Adds the sizes of the stored values, without reading those. A record with a lease counts as absent.
+    /// </summary>
     public static async Task<List<KeyWrite>> MeasureAsync(
         IEnumerable<KeyWrite> writes, WriteMode mode, KvClient client, CtlContext context)
     {

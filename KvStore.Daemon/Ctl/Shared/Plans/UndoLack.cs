@@ -49,8 +49,11 @@ internal sealed record UndoLack(string Cause, string Remedy)
         return OfSizes(writes, topology, history);
     }
 
-    /// <summary>A command may take half of the room, because a trim goes below the limit, and others write, too.</summary>
-    private static UndoLack? OfSizes(IReadOnlyCollection<KeyWrite> writes, TopologyReply topology, KeyHistoryReply history)
+    /// <summary>
+    /// A command may take half of the room, because a trim goes below the limit, and others write, too.
+    /// </summary>
+    private static UndoLack? OfSizes(
+        IReadOnlyCollection<KeyWrite> writes, TopologyReply topology, KeyHistoryReply history)
     {
         var large = writes.Where(write => write.OldBytes > RecordedChange.MaxValueBytes).ToList();
         if (large is [var first, ..] && topology.Level.Number < FeatureLevel.LargeValues)

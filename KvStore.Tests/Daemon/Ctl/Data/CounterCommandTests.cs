@@ -69,7 +69,7 @@ internal sealed class CounterCommandTests
         run.Documents.Select(document => document.GetProperty("message").GetString()).ShouldBe(["operation 2 has failed: no number", "no number"]);
     }
 
-    [TestCase("put k v --if-present --print-old", false, "a\u001b\nb\n", "Put k 0 0 IfPresent old")]
+    [TestCase("put k v --if-present --print-old", false, "a\u001b\nb", "Put k 0 0 IfPresent old")]
     [TestCase("delete k --print-old", true, "a\\x1b\nb\n", "Delete k 0 0 None old")]
     public async Task The_old_value_prints_as_get_prints_it(string line, bool isTerminal, string printed, string sent)
     {

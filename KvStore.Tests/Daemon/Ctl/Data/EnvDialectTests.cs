@@ -107,7 +107,7 @@ internal sealed class EnvDialectTests
             ["import", "-", "--format", format, "--endpoints", node.Address, "--timeout", "30s", .. options], [],
             Encoding.UTF8.GetBytes($"HOST=db1\nexport A={text}\n"));
         run.Code.ShouldBe(status, run.Error);
-        (await CtlRun.AtAsync(node, "get", "A")).Out.ShouldBe(value is null ? "" : $"{value}\n");
+        (await CtlRun.AtAsync(node, "get", "A", "--raw")).Out.ShouldBe(value ?? "");
         return run.Error;
     }
 }

@@ -89,7 +89,7 @@ internal sealed class InputDoubtTests
     [TestCase("sync @a.yaml s/", "v: 1.10\r\ndb:\r\n  password: \"[0027]\"", "s/db/password=[0027] s/v=1.10")]
     [TestCase("sync @a s/ --format csv", "\ufeffid;key;value\r\n1;PORT;8080", "s/PORT=8080")]
     [TestCase("import @a.csv", "id,key,value\n1,PORT,8080", "PORT=8080")]
-    public async Task A_look_alike_passes_on_a_terminal_at_which_nobody_types(string line, string text, string stored)
+    public async Task A_look_alike_passes_on_an_unattended_terminal(string line, string text, string stored)
     {
         var run = await RunAsync(line, text, isTerminal: true);
         run.Code.ShouldBe(ExitCode.Done, run.Error);

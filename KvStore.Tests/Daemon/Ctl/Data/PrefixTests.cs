@@ -83,7 +83,7 @@ internal sealed class PrefixTests
     [TestCase("bench", "bench-01 bench-02", null)]
     [TestCase("{shop}", "{shop}.lock {shop}/a", null)]
     [TestCase("{etcd}", "{etcd}a/b", null)]
-    [TestCase("glob/*", "glob/*.txt", "")]
+    [TestCase("glob/*/", "glob/*/a.txt", "")]
     [TestCase("a//", "a//b", null)]
     public async Task A_prefix_without_a_neighbour_is_deleted_without_a_word(string prefix, string keys, string? answer)
     {

@@ -215,6 +215,7 @@ public sealed class ReadCommandTests
     {
         var node = new ScriptedNode();
         foreach (var key in keys) (await CtlRun.AtAsync(node, "put", key, $"value of {key}")).Code.ShouldBe(ExitCode.Done);
+        node.Received.Clear();
         return node;
     }
 }

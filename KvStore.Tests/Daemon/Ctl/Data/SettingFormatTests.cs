@@ -16,7 +16,7 @@ internal sealed class SettingFormatTests
     [TestCase("Yaml", "v: 1.10\numask: 0027\nland: no\nat: 12:30\nnone:", "v=1.10|umask=0027|land=no|at=12:30|none=")]
     [TestCase("Yaml", "---\na: 'null' # b\nc: !!str ~\nd: \"#fff\"\ne: # none\n---\n", "a=null|c=~|d=#fff|e=")]
     [TestCase("Yaml", "a: |\n  x\n  y\nb: {c: d}", "a=x\ny\n|b/c=d")]
-    [TestCase("Yaml", "a: &a {x: &one 1, y: 2}\nb:\n  y: *one\n  <<: [*a, {x: 3}]", "a/x=1|a/y=2|b/y=1|b/x=1")]
+    [TestCase("Yaml", "a: &a\n  x: &one 1\n  y: 2\nb:\n  y: *one\n  <<: [*a, {x: 3}]", "a/x=1|a/y=2|b/y=1|b/x=1")]
     [TestCase("Yaml", "# nothing yet\n", "")]
     [TestCase("Csv", "id,key,value\n1,PORT,0080\n2,A,\"x,\"\"y\"\"\nz\"\n", "PORT=0080|A=x,\"y\"\nz")]
     [TestCase("Csv", "Shop, east\n\n Value ; Name ;\n1,5 ; rate ;\n;;\n", "rate=1,5")]

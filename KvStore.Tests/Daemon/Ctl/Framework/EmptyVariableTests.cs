@@ -58,7 +58,7 @@ internal sealed class EmptyVariableTests
         await CtlRun.AtAsync(node, "put", "--value", "--quiet", "--", "--quiet/a");
         (await CtlRun.AtAsync(node, "scan", "--start", "--p")).Out.ShouldBe("--quiet/a\t--quiet\n");
         (await CtlRun.AtAsync(node, "get", "k", "--default", "--quorum")).Out.ShouldBe("--quorum\n");
-        (await CtlRun.AtAsync(node, "delete", "--prefix=--quiet")).Out.ShouldBe("Records deleted: 1.\n");
+        (await CtlRun.AtAsync(node, "delete", "--prefix=--quiet", "--yes")).Out.ShouldBe("Records deleted: 1.\n");
     }
 
     [Test]

@@ -21,7 +21,8 @@ internal sealed class LargeUndoTests
         scene.Put("shop/a", Large('a'));
         var revision = scene.Read("shop/a").Revision.VersionText;
         var ids = new Stack<string>();
-        foreach (var words in (string[][])[["put", "shop/a", Large('b')], ["put", "shop/a", Large('c')], ["delete", "shop/a"]])
+        string[][] commands = [["put", "shop/a", Large('b')], ["put", "shop/a", Large('c')], ["delete", "shop/a"]];
+        foreach (var words in commands)
         {
             (await scene.RunAsync(words)).Code.ShouldBe(0);
             ids.Push(scene.Gateway.LastStamp!.Value.Id);
@@ -133,7 +134,8 @@ internal sealed class LargeUndoTests
     {
         scene.Wait(1_000);
         var partitions = scene.Cluster.Topology.Partitions;
-        var sizes = scene.Cluster.Running.Select(node => partitions.Sum(id => StoredHistories.CheckSizes(node.StoreOf(id)!)));
+        var sizes = scene.Cluster.Running
+            .Select(node => partitions.Sum(id => StoredHistories.CheckSizes(node.StoreOf(id)!)));
         return sizes.Distinct().ShouldHaveSingleItem();
     }
 }

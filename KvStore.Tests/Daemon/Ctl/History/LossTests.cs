@@ -72,7 +72,10 @@ internal sealed class LossTests
     {
         await using var scene = SceneOf(cause);
         string[] lines =
-            ["put shop/a 1", "put shop/a 1 --fast", "delete shop/a", "snapshot restore DIR/snapshot --key shop/a --overwrite"];
+        [
+            "put shop/a 1", "put shop/a 1 --fast", "delete shop/a",
+            "snapshot restore DIR/snapshot --key shop/a --overwrite",
+        ];
         foreach (var line in lines)
         {
             scene.Put("shop/a", s_large);
@@ -166,7 +169,8 @@ internal sealed class LossTests
         foreach (var key in keys) await scene.RunAsync("put", key, "new");
 
         var refused = await RunAsync(scene, With("user/4"));
-        (refused.Code, refused.Error.Contains("also covers 'user/42/name'", StringComparison.Ordinal)).ShouldBe((2, true));
+        refused.Code.ShouldBe(2);
+        refused.Error.ShouldContain("also covers 'user/42/name'");
         foreach (var prefix in (string[])["user/4/", "team/7", "user/4 --yes"])
             (await RunAsync(scene, With(prefix))).Code.ShouldBe(0, prefix);
         (await RunAsync(scene, With("user/5 --yes"), isTerminal: true)).Code.ShouldBe(0);

@@ -1,7 +1,7 @@
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Retention;
+using KvStore.Core.Node.Runtime;
 
-namespace KvStore.Core.Node.KeyHistories.Retention;
+namespace KvStore.Core.Node.KeyHistories.Replicas;
 
 /// <summary>Divides a node's limit among the three parts of its key histories.</summary>
 /// <remarks>
@@ -34,7 +34,7 @@ internal sealed class KeyHistoryBudget(long limit, IReadOnlyList<SystemUsage> le
         var room = isManual ? ManualRoom : OrdinaryRoom;
         var others = led.Where(usage => usage != partition)
             .Select(usage => isManual ? usage.ManualHistoryBytes : usage.OrdinaryHistoryBytes);
-        return (room, HistoryLimit.ShareOf(others.Append(long.MaxValue), room));
+        return (room, HistorySpace.ShareOf(others.Append(long.MaxValue), room));
     }
 
     /// <summary>Returns the time up to which replaced large values must go, or 0. The node's oldest go first.</summary>
