@@ -104,7 +104,7 @@ _kvctl() {
             'outcome:check if a write was applied; abort it if not'
             'export:export records as JSON lines or an env file'
             'import:import records or a file of settings'
-            'sync:make a prefix equal to a directory or a file of settings'
+            'sync:make a prefix equal to a directory or a file'
             'copy:copy the keys under a prefix to another'
             'edit:edit a value in your editor'
             'history:record and show who changed keys'
