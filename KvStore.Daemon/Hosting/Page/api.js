@@ -220,7 +220,10 @@ const write = async (method, path, parameters, headers, body = '') => {
   const seconds = 5 + Math.floor(body.length / 2 ** 19);
   try {
     await request(path, { ...parameters, timeout: `${seconds}s` }, {
-      method, body: toArray(body), headers: { ...headers, 'Idempotency-Key': attempt.id }, limitMs: seconds * 3000,
+      method,
+      body: new Blob([toArray(body)]),
+      headers: { ...headers, 'Idempotency-Key': attempt.id },
+      limitMs: seconds * 3000,
     });
     unsettled = null;
   } catch (error) {

@@ -19,6 +19,8 @@ const unit = new RegExp([
 
 export const hexOf = byte => byte.charCodeAt(0).toString(16).padStart(2, '0');
 
+export const escapesOf = bytes => bytes.replace(/[^]/g, byte => `\\x${hexOf(byte)}`);
+
 export const toArray = bytes => {
   const array = new Uint8Array(bytes.length);
   for (let index = 0; index < array.length; index++) array[index] = bytes.charCodeAt(index);
@@ -74,7 +76,7 @@ export const runsOf = (bytes, kept = '') => {
     const text = texts[index];
     const escaped = text === null || (hidden.test(text) && !kept.includes(text) && !isSpelling(texts, index));
     if (runs.at(-1)?.escaped !== escaped) runs.push({ escaped, text: '' });
-    runs.at(-1).text += escaped ? part.replace(/[^]/g, byte => `\\x${hexOf(byte)}`) : text;
+    runs.at(-1).text += escaped ? escapesOf(part) : text;
   }
   return runs;
 };

@@ -61,8 +61,8 @@ const showBase = base => {
   const ending = ({ lease, expiresAt }) => lease ? 'with its lease' : expiry(expiresAt);
   const durations = 'a duration such as 30s or 12h, or never.';
   const expiries = [
-    original && `The expiry was: ${ending(original)}.`,
-    base && base.value !== null && `The present record's is: ${ending(base)}.`,
+    original && `Expiry when you began: ${ending(original)}.`,
+    base && base.value !== null && `Expiry of the stored record: ${ending(base)}.`,
   ];
   $('expiry').hidden = Boolean(base?.lease);
   $('ttl').placeholder = needsExpiry(base) ? 'required' : base?.expiresAt ? 'unchanged' : 'never';

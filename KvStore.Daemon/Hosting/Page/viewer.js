@@ -1,5 +1,5 @@
 // Shows bytes as text, JSON or hex.
-import { fromText, hexOf, runsOf, toText, toUrl } from './bytes.js';
+import { escapesOf, fromText, hexOf, runsOf, toText } from './bytes.js';
 import { make } from './dom.js';
 import { size } from './format.js';
 
@@ -18,7 +18,7 @@ export const visible = (bytes, kept) => {
 
   // Two names that differ only in the kind of a space must not look alike.
   const nodeOf = ({ escaped, isSpace, text }) => escaped ? make('mark', {}, text)
-    : isSpace ? make('u', { title: toUrl(fromText(text)).replaceAll('%', '\\x').toLowerCase() }, text) : text;
+    : isSpace ? make('span', { class: 'space', title: escapesOf(fromText(text)) }, text) : text;
   const nodes = runs.slice(0, elementLimit).map(nodeOf);
   return runs.length > elementLimit ? [...nodes, runs.slice(elementLimit).map(run => run.text).join('')] : nodes;
 };

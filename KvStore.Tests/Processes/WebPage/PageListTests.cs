@@ -76,7 +76,7 @@ internal sealed class PageListTests : PageFixture
         await PutAsync($"{Text} a\u200cb\U000E0067");
         await using var tab = await OpenKeyAsync();
         await tab.ShowsAsync("#value", $@"{Text} a\xe2\x80\x8cb\xf3\xa0\x81\xa7");
-        await tab.ShowsAsync("#value u", "\u00a0", "\u202f", "\u3000");
+        await tab.ShowsAsync("#value .space", "\u00a0", "\u202f", "\u3000");
         await PutAsync(Text);
         await tab.ShowsAsync("#value", Text);
         await tab.ClickAsync("#edit");
