@@ -190,7 +190,9 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
             if (held > maxBytes) throw _text.Failure($"the record has more than {maxBytes} bytes, which no valid record has");
 
             // Each attempt reads the value from its beginning. Doubling keeps the work for a large one linear.
-            if (!await _text.FillAsync(held < TextWindow.InitialBytes / 2 ? held + 1 : (int)Math.Min(2L * held, maxBytes + 1L), cancellation))
+            // The last step is longer, because the old window and the new one take memory together.
+            var wanted = held < TextWindow.InitialBytes / 2 ? held + 1 : held < maxBytes / 4 ? 2 * held : maxBytes + 1;
+            if (!await _text.FillAsync(wanted, cancellation))
                 throw _text.Failure("not JSON: the input ends before this record is closed; it may be truncated");
         }
     }

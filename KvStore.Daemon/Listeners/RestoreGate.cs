@@ -16,9 +16,7 @@ internal static class RestoreGate
         "a restore has not finished, so the cluster has only a part of its data. If it was interrupted, repeat it with "
         + "--merge --tokens");
 
-    /// <summary>kvctl 0.7 has one name for all its commands, and must be able to finish what it has begun.</summary>
-    public static bool Admits(Hello hello) =>
-        hello.Name == Hello.RestoreName || hello.Name.StartsWith("kvctl 0.7.", StringComparison.Ordinal);
+    public static bool Admits(Hello hello) => hello.Name == ClientName;
 
     /// <summary>Returns null if the request may pass. Snapshots pass, and so does what only shows progress.</summary>
     public static RequestFault? FaultOf(Topology? topology, in RequestFrame request)

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Data.Input;
 internal static class ImportInput
 {
     /// <summary>The most of a pipe that is kept in memory.</summary>
-    public const int MaxPipedBytes = 64 << 20;
+    public const int MaxPipedBytes = 32 << 20;
 
     /// <summary>
     /// Returns all of the input. The result can seek, unless the input is a pipe with more than the limit.
