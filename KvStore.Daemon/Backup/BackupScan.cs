@@ -11,6 +11,8 @@ internal sealed record BackupState(BackupReport Report, long? SnapshotMs = null)
 {
     public static BackupState None { get; } = new(BackupReport.None);
 
+    public static BackupState Exempt { get; } = new(BackupReport.None with { IsExempt = true });
+
     public BackupState With(string problem, string advice) =>
         this with { Report = Report with { Problem = problem, Advice = advice } };
 }
@@ -22,6 +24,7 @@ internal sealed record BackupState(BackupReport Report, long? SnapshotMs = null)
 internal sealed class BackupScan(string directory)
 {
     private const long TurnMs = 60_000;
+    private const long StandsByAfterMs = 600_000;
 
     /// <summary>The clock that dates a file may be a little ahead of the cluster's.</summary>
     private const long SkewMs = 10_000;
@@ -47,6 +50,8 @@ internal sealed class BackupScan(string directory)
         _known.Clear();
         state = state with { Report = state.Report with { HasIncrements = state.Report.HasIncrements || hasLock } };
         state = state with { Report = state.Report with { Copy = CopyState.Read(directory)?.ReportAt(nowMs) } };
+        if (new SaverMark(directory, TimeProvider.System).Read() is not SaverRank.None and var rank)
+            return Automatic(state, rank);
         _hadRestorePoint |= state.Report.TimeMs > 0;
         if (state.Report is not { TimeMs: 0, Problem: "" }) return state;
         if (hasLock)
@@ -58,6 +63,16 @@ internal sealed class BackupScan(string directory)
                 $"all restore points have vanished from {directory}",
                 $"If you have moved them, restart kvd. Otherwise check the mount. {SaveNow}")
             : state;
+    }
+
+    /// <summary>
+    /// A host that stands by need not have a restore point, nor a recent copy. The cluster as a whole must.
+    /// </summary>
+    private BackupState Automatic(BackupState state, SaverRank rank)
+    {
+        _hadRestorePoint = false;
+        var isSaving = state.Report is { TimeMs: > 0, AgeMs: < StandsByAfterMs };
+        return state with { Report = state.Report with { Rank = rank, Copy = isSaving ? state.Report.Copy : null } };
     }
 
     private BackupState Scan(long nowMs, UInt128 cluster)

@@ -15,6 +15,12 @@ internal sealed record DeletedChain(string Snapshot, int Increments);
 /// <param name="warn">Gets what stays or does not count, and why.</param>
 internal sealed class ChainPruning(string newest, SnapshotHead head, Action<string> warn)
 {
+    /// <summary>
+    /// Whether it sees only <see cref="AutomaticChains"/>. Otherwise those do not count, so that they push out none of
+    /// the operator's.
+    /// </summary>
+    public bool IsAutomatic { get; init; }
+
     /// <param name="keep">The number of intact snapshots to keep, including the new one.</param>
     public List<DeletedChain> Run(int keep)
     {
@@ -28,10 +34,19 @@ internal sealed class ChainPruning(string newest, SnapshotHead head, Action<stri
         var counted = new HashSet<UInt128>();
         foreach (var (chain, id) in older)
         {
-            if (counted.Count < keep - 1) Count(chain, id, counted);
+            if (counted.Count < keep - 1)
+            {
+                if (IsAutomatic || !AutomaticChains.Has(chain)) Count(chain, id, counted);
+            }
             else if (chain == continued)
+            {
                 warn($"kvctl: {chain.SnapshotPath} is kept, because an increment is being saved");
-            else SnapshotDirectory.Delete(chain.SnapshotPath, _ => deleted.Add(Delete(chain)), warn);
+            }
+            else
+            {
+                SnapshotDirectory.Delete(
+                    chain.SnapshotPath, _ => deleted.Add(Delete(chain, head.ClusterId, warn)), warn);
+            }
         }
 
         return deleted;
@@ -42,6 +57,7 @@ internal sealed class ChainPruning(string newest, SnapshotHead head, Action<stri
     [
         .. from chain in SnapshotDirectory.Chains(Path.GetDirectoryName(newest)!)
            where Path.GetFileName(chain.SnapshotPath) != Path.GetFileName(newest)
+           where !IsAutomatic || AutomaticChains.Has(chain)
            let own = SnapshotDirectory.HeadOf(chain.SnapshotPath, warn)
            where own?.ClusterId == head.ClusterId
            where Math.Max(chain.BeganMs, (long)own.BeganAtMs) <= (long)head.BeganAtMs
@@ -58,10 +74,10 @@ internal sealed class ChainPruning(string newest, SnapshotHead head, Action<stri
     }
 
     /// <summary>The snapshot goes last, so that the next run finds what an interrupted one has left.</summary>
-    private DeletedChain Delete(SnapshotChain chain)
+    public static DeletedChain Delete(SnapshotChain chain, UInt128 cluster, Action<string> warn)
     {
         var own = chain.Increments
-            .Where(file => SnapshotDirectory.ClusterOf(file.Path, warn) == head.ClusterId).ToList();
+            .Where(file => SnapshotDirectory.ClusterOf(file.Path, warn) == cluster).ToList();
         foreach (var file in Enumerable.Reverse(own)) DeleteFile(file.Path);
         if (Directory.Exists(chain.IncrementsPath))
         {
@@ -73,6 +89,7 @@ internal sealed class ChainPruning(string newest, SnapshotHead head, Action<stri
         }
 
         DeleteFile(chain.SnapshotPath);
+        File.Delete(chain.SnapshotPath + AutomaticChains.Suffix);
         return new DeletedChain(chain.SnapshotPath, own.Count);
     }
 

@@ -63,7 +63,11 @@ internal sealed partial class CompleteFile : IDisposable
     }
 
     /// <summary>Leaves twice as much space as a node needs to take writes, because its data may be on the same disk.</summary>
-    public void LeaveSpaceFor(ulong reserveBytes) => SpaceForOthersBytes = Math.Max(SpaceForOthersBytes, 2 * (long)Math.Min(reserveBytes, long.MaxValue / 2));
+    public void LeaveSpaceFor(ulong reserveBytes) =>
+        SpaceForOthersBytes = Math.Max(SpaceForOthersBytes, Twice(reserveBytes));
+
+    /// <summary>The space that a file usually leaves beside a node with this reserve.</summary>
+    public static long SpaceFor(ulong reserveBytes) => Math.Max(UsualSpaceBytes, Twice(reserveBytes));
 
     /// <summary>Leaves space for other files, too, and checks it at once. Many small files must not fill the disk either.</summary>
     /// <exception cref="IOException">Too little space is left.</exception>
@@ -118,6 +122,8 @@ internal sealed partial class CompleteFile : IDisposable
 
     /// <summary>Some file systems, such as SMB shares, cannot sync a directory at all.</summary>
     internal static bool IsFailureOfDirectory(int error) => error is not (InvalidArgumentError or NotSupportedError);
+
+    private static long Twice(ulong bytes) => 2 * (long)Math.Min(bytes, long.MaxValue / 2);
 
     private static IOException SyncFailure(string path) => new($"cannot sync '{path}': {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
 

@@ -122,7 +122,7 @@ internal static class DevCommand
             {
                 [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
                 [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
-                [Settings.Snapshots.EnvironmentVariable] = Path.GetFullPath(Path.Combine(directory, "snapshots")),
+                [Settings.Snapshots.EnvironmentVariable] = Settings.NoSnapshots,
                 [Settings.Etcd.EnvironmentVariable] = $"{etcd}",
                 [Settings.OtlpEndpoint.EnvironmentVariable] = Environment.GetEnvironmentVariable(Settings.OtlpEndpoint.EnvironmentVariable) ?? "",
             },

@@ -28,7 +28,7 @@ public static class ConfigReport
         if (value.Setting == Settings.TlsClientCaFile) return config.TlsClientCaFile ?? "";
         if (value.Setting == Settings.OtlpEndpoint) return config.OtlpEndpoint?.AbsoluteUri ?? "(off)";
         if (value.Setting == Settings.Members) return string.Join(", ", config.Cluster?.Members ?? []);
-        if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;
+        if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory ?? value.Text;
         return value.Setting == Settings.DataDirectory ? config.DataDirectory : value.Text;
     }
 

@@ -24,8 +24,8 @@ public sealed record KvdConfig
     /// <summary>Absolute.</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>Absolute. Need not exist.</summary>
-    public required string SnapshotDirectory { get; init; }
+    /// <summary>Absolute. Need not exist. Null if this host is to have no backups.</summary>
+    public required string? SnapshotDirectory { get; init; }
 
     /// <summary>The path of the socket for this host: where systemd lets the service have one, else in the data directory.</summary>
     public required string LocalSocket { get; init; }
@@ -147,7 +147,8 @@ public sealed record KvdConfig
             Zone = ConfigValues.Name(reader[Settings.Zone], mayBeEmpty: true),
             DataDirectory = dataDirectory,
             LocalSocket = Path.Combine(sources.Environment.GetValueOrDefault(RuntimeDirectoryVariable, dataDirectory), "kvd.sock"),
-            SnapshotDirectory = ConfigPath.Of(reader[Settings.Snapshots]),
+            SnapshotDirectory = reader[Settings.Snapshots] is { Text: not Settings.NoSnapshots } snapshots
+                ? ConfigPath.Of(snapshots) : null,
             Cluster = StaticCluster.Read(reader, sources, listen.Port),
             Listen = listen,
             ListenOn = listenOn,

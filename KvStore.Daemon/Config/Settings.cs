@@ -17,6 +17,9 @@ public static class Settings
     public static readonly Setting DataDirectory = new("node", "data_dir", "/var/lib/kvd", "data directory, on a local disk", "--data-dir");
     public static readonly Setting Snapshots = new("node", "snapshots", "/var/lib/kvd-snapshots");
 
+    /// <summary>The value of <see cref="Snapshots"/> for a host that is to have no backups.</summary>
+    public const string NoSnapshots = "none";
+
     public static readonly Setting Members = new("cluster", "members", "");
     public static readonly Setting SecretFile = new("cluster", "secret_file", "");
     public static readonly Setting Partitions = new("cluster", "partitions", "");

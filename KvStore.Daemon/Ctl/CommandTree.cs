@@ -133,6 +133,6 @@ internal sealed class CommandTree
     private static ToolCommand Snapshot() => new("snapshot", "back up and restore the cluster's data", "kvctl snapshot save before-upgrade.snapshot")
     {
         new SnapshotSaveCommand(), SnapshotFileCommand.Info(), SnapshotFileCommand.Verify(), new SnapshotRestoreCommand(), new SnapshotExportCommand(),
-        new SnapshotDrillCommand(), new SnapshotListCommand(), new SnapshotCopyCommand(),
+        new SnapshotDrillCommand(), new SnapshotListCommand(), new SnapshotCopyCommand(), new SnapshotAutoCommand(),
     };
 }

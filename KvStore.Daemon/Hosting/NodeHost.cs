@@ -103,8 +103,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _silentMemberCheck = new SilentMemberCheck(Lifecycle, platform, _log);
-        var scan = new BackupScan(config.SnapshotDirectory);
-        Backups = new BackupMonitor(config.SnapshotDirectory, () => ScanBackups(scan), TimeProvider.System);
+        var scan = config.SnapshotDirectory is { } snapshots ? new BackupScan(snapshots) : null;
+        Backups = new BackupMonitor(config.SnapshotDirectory ?? "", () => ScanBackups(scan), TimeProvider.System);
         RecentTokens = new RecentTokens(_clock);
         Overview = new OverviewSource(config, () => Node, _metrics, Backups, RecentTokens, _clock);
         _secondTimer = WholeSeconds.Every(Tick);
@@ -391,8 +391,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     }
 
     /// <summary>The cluster's clock dates the files, so this host's may be wrong.</summary>
-    private BackupState ScanBackups(BackupScan scan) => Lifecycle.ClusterId == 0
-        ? BackupState.None
+    private BackupState ScanBackups(BackupScan? scan) => scan is null ? BackupState.Exempt
+        : Lifecycle.ClusterId == 0 ? BackupState.None
         : scan.Read(Node?.Coordinator.Health.WallMs ?? _clock.WallMs, Lifecycle.ClusterId);
 
     private void Serve(in RequestFrame request)

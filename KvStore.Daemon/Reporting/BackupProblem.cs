@@ -1,4 +1,5 @@
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 
@@ -23,9 +24,10 @@ internal sealed record BackupProblem(string What, string Advice)
         var saver = cluster.Members.FirstOrDefault(member => member.Status is { Backup.HasIncrements: true });
         if (saver is null || NewestRestorePoint.Of(cluster) is not { } point || point.Age <= s_latestIncrement)
             yield break;
+        var isAutomatic = cluster.Members.Any(member => member.Status is { Backup.Rank: not SaverRank.None });
+        var (host, unit) = isAutomatic ? (point.Node, "auto") : (saver.Member.Name, "incremental");
         yield return new(
-            point.Sentence,
-            $"On {saver.Member.Name}, 'sudo journalctl -u kvd-snapshot-incremental' says why there is no newer one.");
+            point.Sentence, $"On {host}, 'sudo journalctl -u kvd-snapshot-{unit}' says why there is no newer one.");
     }
 
     /// <summary>Whether one of the problems already describes this restore point.</summary>

@@ -12,9 +12,11 @@ internal static class SharedHosts
     /// <summary>Returns one sentence for each such host, without the full stop. All loopback addresses are one host.</summary>
     public static IEnumerable<string> Of(TopologyReply topology) => topology.Members
         .Where(member => member.State == MemberState.Active)
-        .GroupBy(
-            member => !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host, StringComparer.OrdinalIgnoreCase)
+        .GroupBy(HostOf, StringComparer.OrdinalIgnoreCase)
         .Where(host => host.Count() > 1 && Enumerable.Range(0, topology.PartitionCount).Any(
             partition => host.Count(member => topology.ReplicasOf(partition).Contains(member.Node)) * 2 > Limits.Replicas))
         .Select(host => $"{string.Join(", ", host.Select(member => member.Name))} run on one host ({host.Key})");
+
+    public static string HostOf(TopologyMember member) =>
+        !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host;
 }

@@ -5,7 +5,8 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// The newest usable restore point on a node's host.
 /// <code>
-/// u64 time, u64 age, u8 flags (1 not consistent, 2 the host has increments), string problem, string advice
+/// u64 time, u64 age, u8 flags (1 not consistent, 2 the host has increments, 4 exempt, 16 times its rank),
+/// string problem, string advice
 /// </code>
 /// </summary>
 /// <param name="TimeMs">Its time since the Unix epoch, or 0 if there is none.</param>
@@ -14,6 +15,8 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
 {
     private const byte InconsistentFlag = 1;
     private const byte IncrementsFlag = 2;
+    private const byte ExemptFlag = 4;
+    private const int RankShift = 4;
 
     public static BackupReport None { get; } = new(0, 0, false, false);
 
@@ -23,6 +26,11 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
     /// <summary>What to do about the problem, as sentences.</summary>
     public string Advice { get; init; } = "";
 
+    /// <summary>Whether the node expects no backups on its host: in `kvd dev`, or with node.snapshots = none.</summary>
+    public bool IsExempt { get; init; }
+
+    public SaverRank Rank { get; init; }
+
     /// <summary>Null if the host does not copy its backups. It has a place of its own in the status.</summary>
     public CopyReport? Copy { get; init; }
 
@@ -30,7 +38,8 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
     {
         writer.UInt64(TimeMs);
         writer.UInt64(AgeMs);
-        writer.UInt8((byte)((IsInconsistent ? InconsistentFlag : 0) | (HasIncrements ? IncrementsFlag : 0)));
+        var flags = (IsInconsistent ? InconsistentFlag : 0) | (HasIncrements ? IncrementsFlag : 0);
+        writer.UInt8((byte)(flags | (IsExempt ? ExemptFlag : 0) | ((int)Rank << RankShift)));
         writer.String(Problem);
         writer.String(Advice);
     }
@@ -40,6 +49,8 @@ internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsiste
         var (timeMs, ageMs, flags) = (reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt8());
         return new(timeMs, ageMs, (flags & InconsistentFlag) != 0, (flags & IncrementsFlag) != 0)
         {
+            IsExempt = (flags & ExemptFlag) != 0,
+            Rank = (SaverRank)(flags >> RankShift),
             Problem = reader.ReadString(),
             Advice = reader.ReadString(),
         };

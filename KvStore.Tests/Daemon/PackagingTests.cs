@@ -122,6 +122,7 @@ public sealed partial class PackagingTests
     [TestCase("kvd-snapshot.service")]
     [TestCase("kvd-snapshot-incremental.service")]
     [TestCase("kvd-snapshot-copy.service")]
+    [TestCase("kvd-snapshot-auto.service")]
     public void A_core_dump_holds_no_memory(string name)
     {
         var unit = File.ReadAllLines(Path.Combine(Root, "systemd", name));
@@ -175,7 +176,7 @@ public sealed partial class PackagingTests
         }
     }
 
-    /// <summary>Who installs the package has not asked for backups, and may want them on one host only.</summary>
+    /// <summary>The package leaves the operator's timers as they are.</summary>
     [Test]
     public void The_nightly_snapshot_is_where_the_daemon_looks_for_it()
     {

@@ -33,8 +33,15 @@ internal sealed class DebTests
         // A container image has a policy that starts no service. This removes it only from the host's overlay.
         host.Run($"rm -f /usr/sbin/policy-rc.d; mkdir /var/lib/dpkg; {Install}");
         host.Run("systemctl is-enabled kvd; systemctl is-active kvd").ShouldBe("enabled\nactive");
+        host.Run("systemctl is-active kvd-snapshot-auto.timer");
         var pid = host.Run(Pid);
         host.Run($"stat -c %U:%G /proc/{pid} /var/lib/kvd").ShouldBe("kvd:kvd\nkvd:kvd");
+
+        // Release 0.7.0 has started its node without the timer.
+        host.Run($"systemctl stop kvd-snapshot-auto.timer; {Install}; systemctl is-active kvd-snapshot-auto.timer");
+        host.Run($"systemctl stop kvd-snapshot-auto.timer; systemctl mask kvd-snapshot-auto.timer; {Install}");
+        host.Try("systemctl is-active kvd-snapshot-auto.timer").Out.ShouldBe("inactive\n");
+        host.Run("systemctl unmask kvd-snapshot-auto.timer");
 
         host.Run($"echo '# changed' >> /etc/kvd/kvd.conf; echo data > /var/lib/kvd/marker; {Install}");
         host.Run($"{Pid}; tail -n 1 /etc/kvd/kvd.conf").ShouldBe($"{pid}\n# changed");

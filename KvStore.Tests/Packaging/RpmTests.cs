@@ -73,6 +73,7 @@ internal sealed class RpmTests
         host.Run($"{Rpm} --install /tmp/kvd.rpm");
         host.Run("systemctl is-enabled kvd; systemctl is-active kvd").ShouldBe("enabled\nactive");
         host.Try("systemctl is-enabled kvd-snapshot.timer").Out.ShouldBe("disabled\n");
+        host.Run("systemctl is-active kvd-snapshot-auto.timer");
         var pid = host.Run(Pid);
         host.Run($"stat -c %U:%G /proc/{pid} /var/lib/kvd").ShouldBe("kvd:kvd\nkvd:kvd");
         host.Run("kvctl cluster status --wait 50s");

@@ -140,6 +140,9 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
 
         // A node fills its first segments with zeros. Small segments make that cheap.
         if (!HasRealSizes) start.Environment[Settings.WalSegment.EnvironmentVariable] = "4MiB";
+
+        // No test may depend on this machine's backups.
+        start.Environment[Settings.Snapshots.EnvironmentVariable] = Settings.NoSnapshots;
         foreach (var (variable, value) in _variables) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;

@@ -8,7 +8,7 @@ using static KvStore.Tests.Systemd.SystemdCluster;
 
 namespace KvStore.Tests.Systemd;
 
-/// <summary>The backup guide and the runbook "Undo a mistake", with the real timer and an S3 server.</summary>
+/// <summary>The backup guide and the runbook "Undo a mistake", with an operator's own timer and an S3 server.</summary>
 [TestFixture]
 [Parallelizable]
 [RunsFirst]
@@ -107,6 +107,7 @@ internal sealed class BackupRunbookTests
     private static SystemdHost Deploy(SystemdCluster cluster, string secret)
     {
         cluster.Boot();
+        foreach (var host in cluster.Hosts) host.Run("systemctl mask kvd-snapshot-auto.timer");
         cluster.Bootstrap(secret);
         return cluster.Hosts[0];
     }

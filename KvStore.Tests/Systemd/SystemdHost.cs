@@ -79,8 +79,8 @@ internal sealed class SystemdHost : ITestProcess, IDisposable
 
     /// <summary>Removes what host.sh has installed, so that a package can install it. The data stays.</summary>
     public void UninstallKvd() => Run("""
-        systemctl stop kvd
-        rm -rf /usr/bin/kvd /usr/bin/kvctl /usr/lib/systemd/system/kvd* /etc/kvd /run/kvd
+        systemctl stop kvd kvd-snapshot-auto.timer kvd-snapshot-auto.service
+        rm -rf /usr/bin/kvd /usr/bin/kvctl /usr/lib/systemd/system/kvd* /etc/kvd /run/kvd /var/lib/kvd-snapshots
         systemctl daemon-reload
         sed -i /^kvd:/d /etc/passwd /etc/group
         """);

@@ -231,7 +231,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: The newest snapshot of kvd is 2d 21h 0m 0s old
-              action: "On the host with the snapshots, 'journalctl -u kvd-snapshot' says why there is no newer one."
+              action: "On the host with the backups, 'journalctl -u kvd-snapshot*' says why there is no newer one."
 
   - name: increments stop after twenty minutes
     interval: 1m
@@ -247,7 +247,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: The newest restore point of kvd is 15m 0s old
-              action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+              action: "On the host with the backups, 'journalctl -u kvd-snapshot*' says why there is no newer one."
 
   - name: copies stop on a host with increments, pause on one without, and never succeed on a third
     interval: 1m
@@ -301,7 +301,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: kvd has no restore point
-              action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+              action: "On the host with the backups, 'journalctl -u kvd-snapshot*' says why there is no newer one."
 
   - name: a forgotten pause keeps the only node of a zone from returning
     interval: 1m

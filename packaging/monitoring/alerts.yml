@@ -132,7 +132,7 @@ groups:
           severity: ticket
         annotations:
           summary: "The newest snapshot of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
-          action: "On the host with the snapshots, 'journalctl -u kvd-snapshot' says why there is no newer one."
+          action: "On the host with the backups, 'journalctl -u kvd-snapshot*' says why there is no newer one."
 
       - alert: KvdRestorePointOld
         expr: time() - max by (job) (max_over_time(kvd_restore_point_newest_timestamp_seconds[2d])) > 600
@@ -144,7 +144,7 @@ groups:
           summary: >-
             {{ if gt $value 1e9 }}{{ $labels.job }} has no restore point
             {{- else }}The newest restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old{{ end }}
-          action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."
+          action: "On the host with the backups, 'journalctl -u kvd-snapshot*' says why there is no newer one."
 
       # A host with increments copies each minute, and one without them each night.
       - alert: KvdBackupCopyOld

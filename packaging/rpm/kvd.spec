@@ -41,13 +41,18 @@ for unit in kvd.service kvd-snapshot.timer kvd-snapshot-incremental.timer; do
     systemctl start "$unit" > /dev/null || true
   fi
 done
+# A host with only instances of kvd@.service gets it here. A masked timer stays off.
+if [ -d /run/kvd ]; then
+  systemctl start kvd-snapshot-auto.timer > /dev/null 2>&1 || true
+fi
 
 %preun
 # An upgrade leaves the running daemon alone.
 [ "$1" = 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
   systemctl stop kvd-snapshot.timer kvd-snapshot-incremental.timer kvd-snapshot.service kvd-snapshot-incremental.service \
-    kvd-snapshot-copy.service kvd.service 'kvd@*.service' > /dev/null || true
+    kvd-snapshot-auto.timer kvd-snapshot-auto.service kvd-snapshot-copy.service kvd.service \
+    'kvd@*.service' > /dev/null || true
 fi
 if command -v systemctl > /dev/null; then
   systemctl --quiet --no-reload disable kvd.service kvd-snapshot.timer kvd-snapshot-incremental.timer || true
@@ -58,7 +63,7 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload > /dev/null || true
 fi
-rm -rf /run/kvd
+rm -rf /run/kvd /var/lib/kvd-snapshots/.auto /var/lib/kvd-snapshots/.auto.failed
 # The user stays, because files may still belong to it. The data stays, because a typing error must not delete a replica.
 for data in /var/lib/kvd /var/lib/kvd-[1-9] /var/lib/kvd-snapshots; do
   if [ -d "$data" ]; then

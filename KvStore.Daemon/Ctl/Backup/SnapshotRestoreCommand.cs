@@ -2,7 +2,9 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -56,6 +58,12 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client =
             await context.ConnectToAllAsync(context.ClientOptions with { Name = Hello.RestoreName });
+        if (_source.Automatic is var (directory, askedMs))
+        {
+            var cluster = await ClusterSurvey.AskAsync(client, context);
+            Doubt.Refuse(FormerSaver.DoubtOf(cluster, directory, snapshot.Head, snapshot.End.TimeMs, askedMs), context);
+        }
+
         if (parse.GetValue(_onlyToken) is { } name)
             return await new TokenRestore(client, snapshot, context, parse.GetValue(_plan.Plan)).RunAsync(name);
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
@@ -88,7 +96,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
             if (replacesAll) await restore.MarkAsync(isRunning: false);
             isFinished = true;
             context.Print(result.Json(), result.Text());
-            return result.IsEqual ? ExitCode.Done : ExitCode.Partial;
+            return result.IsEqual && !restore.LacksPolicy ? ExitCode.Done : ExitCode.Partial;
         }
         catch (KvException e)
         {

@@ -152,13 +152,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         const string NotEmpty = "standard output is a file that has other bytes already, so it cannot be restored: "
             + "use > and not >>, and keep messages out of it";
         if (context.Streams.StatusOf(1) is not { } output) return context;
-        if (output.Name != context.Streams.StatusOf(2)?.Name)
-        {
-            if (output.Bytes > 0) context.Say($"kvctl: {NotEmpty}");
-            return context;
-        }
-
         if (output.Bytes > 0) throw new UsageException(NotEmpty);
+        if (output.Name != context.Streams.StatusOf(2)?.Name) return context;
         var silent = context.Streams with { Error = TextWriter.Null };
         return new CtlContext(silent, context.Settings, endsUnread: true, context.Interrupted);
     }

@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Diagnose;
 
@@ -12,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Diagnose;
 internal sealed class CheckCommand : CtlCommand
 {
     private readonly Option<TimeSpan?> _snapshotAge =
-        Symbols.Duration("--snapshot-age", "warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing");
+        Symbols.Duration("--snapshot-age", "warn if the newest full snapshot is older than this, or missing");
 
     public CheckCommand() : base("check", "run a health check for Nagios or Icinga", "kvctl check --snapshot-age 36h")
     {
@@ -23,7 +24,7 @@ internal sealed class CheckCommand : CtlCommand
                 new("0", "OK: the cluster is healthy"),
                 new("1",
                     "WARNING: the cluster is degraded, moves are paused, a rolling restart has halted, backups are "
-                    + "late or unusable, or a token or certificate expires soon"),
+                    + "missing, late or unusable, or a token or certificate expires soon"),
                 new("2", "CRITICAL: the cluster refuses some requests, or no node responds"),
                 new("3", "UNKNOWN: invalid command line, invalid token, or the cluster is not bootstrapped")]),
         ];
@@ -37,7 +38,10 @@ internal sealed class CheckCommand : CtlCommand
         {
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
-            var state = MonitoringState.Of(cluster, parse.GetValue(_snapshotAge), context.Streams.Time.GetUtcNow());
+            var age = parse.GetValue(_snapshotAge);
+            var isEmpty = cluster.Level == HealthLevel.Healthy && BackupDiagnosis.LackOf(cluster, age) is not null
+                && await BackupDiagnosis.IsEmptyAsync(client, context);
+            var state = MonitoringState.Of(cluster, age, context.Streams.Time.GetUtcNow(), isEmpty);
             state = state.With(await ServiceDiagnosis.AskAsync(client, context.Interrupted));
             context.Print(StatusDocument.Json(cluster), state.Line);
             return state.Code;

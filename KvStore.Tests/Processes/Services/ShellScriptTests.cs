@@ -10,7 +10,9 @@ internal sealed class ShellScriptTests : ServiceFixture
     [TestCase("kvctl snapshot save - > $f 2>&1; kvctl snapshot verify $f", 0, "complete and intact")]
     [TestCase("kvctl snapshot save - 2>&1 | kvctl snapshot verify -", 0, "complete and intact")]
     [TestCase("kvctl snapshot save - 2>&1 > $f", 0, "standard output: complete")]
-    [TestCase("date > $f; kvctl snapshot save - 2>&1 >> $f", 0, "has other bytes already")]
+    [TestCase("kvctl snapshot save - 2>&1 >> $f", 0, "standard output: complete")]
+    [TestCase("date > $f; kvctl snapshot save - 2>&1 > $f", 0, "standard output: complete")]
+    [TestCase("date > $f; kvctl snapshot save - 2>&1 >> $f", 2, "has other bytes already")]
     [TestCase("{ date; kvctl snapshot save -; } > $f 2>&1; s=$?; cat $f; exit $s", 2, "has other bytes already")]
     [TestCase("kvctl snapshot save /dev/stdout 2>&1", 1, "or - for standard output")]
     public void No_message_gets_into_a_snapshot(string script, int status, string printed)

@@ -71,6 +71,8 @@ internal static class RandomStatus
         NewestSnapshotMs = U64(r),
         Backup = new BackupReport(U64(r), U64(r), r.Next(2) == 0, r.Next(2) == 0)
         {
+            IsExempt = r.Next(2) == 0,
+            Rank = (SaverRank)r.Next(5),
             Problem = Text(r),
             Advice = Text(r),
             Copy = r.Next(2) == 0 ? null : new CopyReport(U64(r), U64(r), r.Next(2) == 0),

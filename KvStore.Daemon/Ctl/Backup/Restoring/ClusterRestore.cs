@@ -23,6 +23,9 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
     /// <summary>Whether a record or a token has been written.</summary>
     public bool HasWritten { get; private set; }
 
+    /// <summary>Whether a history of the snapshot could not be enabled.</summary>
+    public bool LacksPolicy { get; private set; }
+
     /// <summary>Whether the snapshot is of another cluster.</summary>
     public bool IsForeign => snapshot.Head.ClusterId != client.KnownTopology!.ClusterId;
 
@@ -35,9 +38,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
     /// <exception cref="KvException">The cluster holds data.</exception>
     public async Task RequireEmptyAsync()
     {
-        // Running services take their locks and register as soon as they reach a new cluster. No snapshot has such records.
-        var scan = client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Quorum, KeysOnly = true, LimitRecords = 100 }, context.Interrupted);
-        if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
+        if (!await DataSurvey.HoldsDataAsync(client, context)) return;
         throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
         {
             Advice = "to recover lost keys, add --merge: it writes only keys that do not exist. "
@@ -132,6 +133,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
             }
             catch (KvException refusal) when (refusal.Code is KvError.Unauthorized or KvError.UnsupportedVersion)
             {
+                LacksPolicy = true;
                 context.Say($"kvctl: the history of '{KeyText.Display(prefix.Span)}' is not enabled again: {refusal.Message}");
             }
         }

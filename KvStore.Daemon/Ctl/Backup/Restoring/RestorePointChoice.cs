@@ -16,6 +16,12 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
 
     private readonly DateTimeOffset _now = clock is null ? context.Streams.Time.GetUtcNow() : DateTimeOffset.FromUnixTimeMilliseconds(clock.NowMs);
 
+    /// <summary>The time by which <see cref="Choose"/> has chosen, since the Unix epoch.</summary>
+    public long AskedMs { get; private set; }
+
+    /// <summary>Whether the directory has automatic backups, which move between hosts.</summary>
+    public bool IsAutomatic => new SaverMark(directory, context.Streams.Time).Exists;
+
     private long NowMs => clock?.NowMs ?? context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
 
     private bool IsLatest => at?.Trim() is null or RestoreTime.Latest;
@@ -25,7 +31,7 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
     /// <exception cref="UsageException">There is no such restore point.</exception>
     public (SnapshotChain Chain, ChainFile Point) Choose(bool needsTime, bool needsOneCluster)
     {
-        var timeMs = ReadTime();
+        var timeMs = AskedMs = ReadTime();
         var chains = SnapshotPath.ChainsIn(directory);
         var strays = StrayIncrement.In(directory, chains);
         if (strays.Length > 0) context.Say($"kvctl: {StrayIncrement.Describe(strays)}");
@@ -35,7 +41,8 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
         var (chain, point) = Newest(chains, timeMs);
         CheckClock(Newest(chains, long.MaxValue).Point!, point, timeMs);
         if (chain is null || point is null)
-            throw new UsageException($"'{directory}' has no restore point before {Moment(chains[0].Snapshot.TimeMs)}");
+            throw new UsageException($"'{directory}' has no restore point before {Moment(chains[0].Snapshot.TimeMs)}"
+                + (IsAutomatic ? ": look on the other members, which may have saved until then" : ""));
         if (needsTime && strays.Any(stray => stray.Proper.TimeMs > point.TimeMs && stray.Proper.TimeMs <= timeMs))
             throw new UsageException(
                 $"the restore point is in one of these increments: move them, or name {point.Path}");
@@ -94,7 +101,7 @@ internal sealed class RestorePointChoice(string directory, string? at, BackupClo
     }
 
     /// <summary>
-    /// The timer saves just after second 0, so a whole minute chooses the restore point of the minute before.
+    /// The timers save after second 0, so a whole minute chooses the restore point of the minute before.
     /// </summary>
     private void OfferNext(SnapshotChain[] chains, long timeMs)
     {

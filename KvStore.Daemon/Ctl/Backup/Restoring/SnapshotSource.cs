@@ -35,6 +35,9 @@ internal sealed class SnapshotSource
     /// <summary>Whether the command reads the records, for which it must keep a copy of a pipe.</summary>
     public bool NeedsRecords { get; init; } = true;
 
+    /// <summary>Set if it has chosen by a time among the automatic backups, which other hosts may continue.</summary>
+    public (string Directory, long AskedMs)? Automatic { get; private set; }
+
     /// <summary>Returns the files of the restore point.</summary>
     /// <exception cref="UsageException">There is no such restore point.</exception>
     public PointFiles Find(
@@ -43,7 +46,9 @@ internal sealed class SnapshotSource
         var (path, at) = (SnapshotPath.Of(parse.GetRequiredValue(_file)), parse.GetValue(_at));
         if (path != "-" && Directory.Exists(path))
         {
-            var (chain, point) = new RestorePointChoice(path, at, clock, context).Choose(NeedsTime, needsOneCluster);
+            var choice = new RestorePointChoice(path, at, clock, context);
+            var (chain, point) = choice.Choose(NeedsTime, needsOneCluster);
+            if (choice.IsAutomatic) Automatic = (path, choice.AskedMs);
             return Files(chain, point, problem => BrokenChain.Error(problem, chain, point, context.Interrupted));
         }
 

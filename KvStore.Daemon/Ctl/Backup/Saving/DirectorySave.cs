@@ -12,6 +12,9 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
 
     private string NameNow => SnapshotDirectory.NameAt(DateTime.UnixEpoch.AddMilliseconds(save.Clock.NowMs));
 
+    /// <summary>The space that the next snapshot needs before it can delete old chains.</summary>
+    public static long SpareBytesFor(SnapshotChain chain) => 2 * new FileInfo(chain.SnapshotPath).Length;
+
     /// <summary>Begins a new chain.</summary>
     public async Task<SnapshotDocument> SnapshotAsync(long? spareBytes = null)
     {
@@ -28,7 +31,8 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
     }
 
     /// <summary>Continues the cluster's newest chain. If that is not possible, it begins a new one.</summary>
-    public async Task<SnapshotDocument> IncrementAsync()
+    /// <param name="chainAge">If it is given, a chain of this age is not continued.</param>
+    public async Task<SnapshotDocument> IncrementAsync(TimeSpan? chainAge = null)
     {
         await using var held = IncrementLock.TryTake(directory) ?? throw new IOException(
             $"another command is saving an increment into '{directory}': "
@@ -39,8 +43,8 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
         var until = save.Clock.IsBehindLog ? " up to the present time" : "";
         if (chain is null) return await InsteadAsync($"'{directory}' has no snapshot of this cluster{until}", null);
 
-        // The nightly snapshot needs this space before it can delete old chains.
-        var spareBytes = 2 * new FileInfo(chain.SnapshotPath).Length;
+        if (save.Clock.NowMs - chain.BeganMs >= chainAge?.TotalMilliseconds) return await SnapshotAsync(spareBytes: 0);
+        var spareBytes = SpareBytesFor(chain);
         var last = chain.LastInOrder;
         if (save.Clock.IsBehindLog && last.TimeMs > save.Clock.NowMs)
             return await InsteadAsync($"the nodes' clocks have gone back since {last.Path}", spareBytes);

@@ -22,7 +22,6 @@ internal static class Diagnosis
     /// <summary>Free disk space below this multiple of a node's reserve is reported.</summary>
     private const ulong LowSpaceFactor = 4;
 
-    private static readonly TimeSpan s_latestSnapshot = TimeSpan.FromDays(2);
     private static readonly string[] s_remoteFileSystems = ["nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "fuse.sshfs", "fuse.glusterfs"];
 
     public static IEnumerable<DoctorFinding> Of(ClusterHealth cluster, DateTimeOffset now)
@@ -137,16 +136,15 @@ internal static class Diagnosis
     {
         var problems = BackupProblem.Of(cluster).ToList();
         var age = SnapshotAge.Of(cluster, now);
-        if (age > s_latestSnapshot)
+        if (age > BackupDiagnosis.LatestSnapshot)
             yield return new(
                 HumanText.Capital(SnapshotAge.Describe(age)),
                 "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one.");
-        if (age is null && problems.Count == 0)
+        if (age is null && problems.Count == 0 && !BackupDiagnosis.IsExempt(cluster))
             yield return new(
                 HumanText.Capital(SnapshotAge.Describe(age)),
                 cluster.Members.All(member => member.Status is not null)
-                    ? "Replication does not protect against accidental deletes. Unless another host saves snapshots, "
-                        + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
+                    ? $"Replication does not protect against accidental deletes. {BackupDiagnosis.NoneAdvice}"
                     : "Check again when all nodes are back: the unreachable ones may have snapshots.");
         foreach (var problem in problems) yield return new(problem.What, problem.Advice);
         if (BackupDiagnosis.LacksCopy(cluster)) yield return BackupDiagnosis.NoCopy;

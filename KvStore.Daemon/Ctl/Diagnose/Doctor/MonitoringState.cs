@@ -20,13 +20,16 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
     public string Line => $"KVD {s_words[Code]}: {Sentence.Replace('|', '/')}{(PerformanceData.Length > 0 ? " | " : "")}{PerformanceData}\n";
 
     /// <param name="snapshotAge">The newest nightly snapshot must not be older. Null: there need not be any.</param>
-    public static MonitoringState Of(ClusterHealth cluster, TimeSpan? snapshotAge, DateTimeOffset now)
+    /// <param name="isEmpty">Whether the cluster has no data, and so needs no restore point.</param>
+    public static MonitoringState Of(
+        ClusterHealth cluster, TimeSpan? snapshotAge, DateTimeOffset now, bool isEmpty = false)
     {
         var code = cluster.Level switch { HealthLevel.Healthy => Ok, HealthLevel.Degraded => Warning, _ => Critical };
         var age = SnapshotAge.Of(cluster, now);
         var isLate = snapshotAge is { } most && (age is null || age > most);
         var sentence = isLate ? $"{cluster.Sentence}; {SnapshotAge.Describe(age)}" : cluster.Sentence;
         var problems = BackupProblem.Of(cluster).Select(problem => problem.What).ToList();
+        if (!isLate && !isEmpty && BackupDiagnosis.LackOf(cluster, snapshotAge) is { } lack) problems.Add(lack);
         problems.AddRange(cluster.Expiries.Select(expiry => expiry.What));
         if (cluster.Topology.IsPaused) problems.Add(StatusDocument.Paused);
         if (isLate || problems.Count > 0 || cluster.ExpiresLate) code = Math.Max(code, Warning);

@@ -35,8 +35,10 @@ internal static partial class SnapshotPath
 
             // List the increments now, so that an unreadable folder gets the error below.
             foreach (var chain in chains) _ = chain.Increments;
-            return chains.Length > 0 ? chains
-                : throw new UsageException($"'{directory}' has no snapshot that 'kvctl snapshot save' has named");
+            if (chains.Length > 0) return chains;
+            throw new UsageException(File.Exists(Path.Combine(directory, SaverMark.FileName))
+                ? $"'{directory}' has no snapshot: 'kvctl cluster status' names the member that has the newest one"
+                : $"'{directory}' has no snapshot that 'kvctl snapshot save' has named");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

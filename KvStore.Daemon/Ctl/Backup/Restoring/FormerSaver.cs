@@ -1,0 +1,34 @@
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Framework.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Snapshots;
+
+namespace KvStore.Daemon.Ctl.Backup.Restoring;
+
+/// <summary>
+/// The automatic backups move between hosts. On a host that no longer saves, "ten minutes ago" would choose the last
+/// restore point of its turn, which may be days old.
+/// </summary>
+internal static class FormerSaver
+{
+    /// <param name="askedMs">The time that --at names, since the Unix epoch.</param>
+    public static Doubt? DoubtOf(ClusterHealth cluster, string directory, SnapshotHead head, long pointMs, long askedMs)
+    {
+        var gap = TimeSpan.FromMilliseconds(askedMs - pointMs);
+        if (gap <= SaverMark.Lifetime || head.ClusterId != cluster.Topology.ClusterId) return null;
+        var ownMs = SnapshotDirectory.Chains(directory).Select(chain => chain.LastInOrder.TimeMs).ToHashSet();
+        List<string> others =
+        [
+            .. from member in cluster.Members
+               let newestMs = (long)(member.Status?.Backup.TimeMs ?? 0)
+               where newestMs > pointMs && !ownMs.Contains(newestMs)
+               select member.Member.Name,
+        ];
+        return others.Count == 0 ? null : new Doubt(
+            $"the restore point in '{directory}' is {SpokenDuration.Of(gap)} before that time, "
+            + $"and later ones are on {Spoken.And(others)}",
+            "Run this command there",
+            "restore the older state");
+    }
+}
