@@ -84,7 +84,7 @@ internal sealed class PackageTests
         cluster.OutputOf("put", "{shop}/config/Page/Title", "Books");
         var url = $"http://127.0.0.1:{KvdBinary.FreePort()}";
         using var service = new BackgroundProcess(
-            "KVCTL_ENDPOINTS=", $"KVCTL_TOKEN_FILE={PathOf("token")}", program, "--urls", url, "--contentRoot", PathOf("feed"));
+            $"KVCTL_TOKEN_FILE={PathOf("token")}", program, "--urls", url, "--contentRoot", PathOf("feed"));
         service.Prints("Application started");
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(url) };
 
