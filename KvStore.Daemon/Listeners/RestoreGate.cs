@@ -16,7 +16,7 @@ internal static class RestoreGate
         "a restore has not finished, so the cluster has only a part of its data. If it was interrupted, repeat it with "
         + "--merge --tokens");
 
-    public static bool Admits(Hello hello) => hello.Name == ClientName;
+    public static bool Admits(Hello hello) => hello.Name == Hello.RestoreName;
 
     /// <summary>Returns null if the request may pass. Snapshots pass, and so does what only shows progress.</summary>
     public static RequestFault? FaultOf(Topology? topology, in RequestFrame request)
