@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'services'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'services'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'snapshot auto'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -164,7 +164,7 @@ _kvctl() {
         'node safe-to-wipe') asks=nodes words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'node drain') asks=nodes words='--undo --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'node admit') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot') words='save info verify restore export drill list copy --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot') words='save info verify restore export drill list copy auto --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot verify') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -173,6 +173,7 @@ _kvctl() {
         'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot copy') words='--keep --track --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot auto') words='--keep --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token') words='create derive list update rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'services'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'copy'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'undo'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'services'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster rebuild'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'snapshot copy'|'snapshot auto'|'token'|'token create'|'token derive'|'token list'|'token update'|'token rotate'|'token revoke'|'explain'|'top'|'du'|'leases'|'doctor'|'check'|'bench'|'repair'|'gc'|'gc why'|'gc forget'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -955,6 +955,7 @@ _kvctl() {
             'drill:test a snapshot by restoring it into a temporary cluster'
             'list:list the restore points in a directory'
             'copy:copy new backups to a remote with rclone'
+            'auto:save a restore point if it is this member'\''s turn'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Local commands, such as cluster init, need a socket'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1050,6 +1051,16 @@ _kvctl() {
         'snapshot copy') offers=(
             '--keep:delete all but the N newest snapshots in REMOTE, unless DIR has them'
             '--track:record in DIR what was copied, so that the node reports the copy'\''s age, and later runs send fewer requests'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Local commands, such as cluster init, need a socket'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'snapshot auto') offers=(
+            '--keep:keep N of its snapshots, with increments; default 7'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Local commands, such as cluster init, need a socket'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1204,7 +1215,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'check') offers=(
-            '--snapshot-age:warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing'
+            '--snapshot-age:warn if the newest full snapshot is older than this, or missing'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string. Local commands, such as cluster init, need a socket'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
