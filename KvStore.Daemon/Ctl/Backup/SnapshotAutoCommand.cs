@@ -18,7 +18,8 @@ internal sealed class SnapshotAutoCommand : CtlCommand
         Symbols.Number("--keep", "N", $"keep N of its snapshots, with increments; default {UsualKeep}", 1, 10_000);
 
     public SnapshotAutoCommand()
-        : base("auto", "save a restore point if it is this member's turn", "kvctl snapshot auto /var/lib/kvd-snapshots")
+        : base("auto", "save a restore point if it is this member's turn",
+            "sudo kvctl snapshot auto /var/lib/kvd-snapshots")
     {
         Arguments.Add(_directory);
         Options.Add(_keep);
