@@ -72,7 +72,7 @@ kvctl history disable --manual --yes
 kvctl put version 5 -q
 kvctl sync config unrecorded/
 printf 3 > config/a
-kvctl sync config unrecorded/
+kvctl sync config unrecorded/ --yes
 has unrecorded/a 3
 kvctl delete version
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Data.Input;
+using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
@@ -61,6 +62,7 @@ internal sealed class CopyCommand : CtlCommand
         var replaces = !parse.GetValue(_ifAbsent);
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put, replaces)).OfType<WriteOperation>()];
         if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
+        await EncryptedKey.CheckAsync(client, writes, WriteMode.Strong, context);
         var code = await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
         Doubt.Refuse(KeyPrefix.EmptyPartOf(to), context);
         return code;

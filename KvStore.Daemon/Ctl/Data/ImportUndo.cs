@@ -47,9 +47,11 @@ internal sealed class ImportUndo(KvClient client, byte[] prefix, WriteMode mode,
             writes.RemoveAll(write => write.OldBytes is not null);
         }
 
+        if (!isLarge && writes.Exists(write => write.OldBytes is not null)) await RefuseDisclosureAsync(read(), writes);
         var history = await HistoryCost.AskAsync(client, scope, context, anyKey: sizes.Keys.First());
         var undo = new UndoOffer(context, client.KnownTopology!, scope, history, writes);
-        if (undo.Loss is not null) await RefuseLossAsync(read, scope, undo.Lack!);
+        if (context.Settings.Insists) Doubt.Refuse(undo.Loss, context);
+        else if (undo.Loss is not null) await RefuseLossAsync(read, scope, undo.Lack!);
         return undo;
     }
 
@@ -69,6 +71,15 @@ internal sealed class ImportUndo(KvClient client, byte[] prefix, WriteMode mode,
         }
 
         return (sizes, scope.ToArray(), bytes);
+    }
+
+    private async Task RefuseDisclosureAsync(IAsyncEnumerable<WriteOperation> puts, List<KeyWrite> writes)
+    {
+        var stored = writes.Where(write => write.OldBytes > 0).Select(write => write.Key)
+            .ToHashSet(KeyComparer.Instance);
+        var replacing = await puts.Where(put => stored.Contains(put.Key))
+            .Select(put => new WriteOperation(WriteKind.Put, put.Key.ToArray(), put.Value.ToArray())).ToListAsync();
+        await EncryptedKey.CheckAsync(client, replacing, mode, context);
     }
 
     private async Task<UndoOffer> LoadAsync() =>

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using KvStore.Daemon.Ctl.Data.Deploys;
+using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
@@ -97,9 +98,9 @@ internal sealed class SyncCommand : CtlCommand
         context.RetryBriefly();
         await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
         var (plan, writes, extra) = await CompareAsync(client, _plan.DetailOf(parse, context));
-        var doubt = KeyPrefix.EmptyPartOf(prefix) ?? source.DoubtOf(plan, extra)
+        var doubt = KeyPrefix.EmptyPartOf(prefix) ?? source.DoubtOf(plan)
             ?? (needsEquality && !checks ? DoubtOfWait(extra) : null);
-        if (!isPlan) Doubt.Refuse(doubt, context);
+        if (!isPlan) await RefuseAsync();
         if (!prunes && !needsEquality && extra.Count > 0)
             context.Say($"kvctl: the source lacks {Named(extra)}. Only --prune deletes such keys");
         var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
@@ -113,8 +114,15 @@ internal sealed class SyncCommand : CtlCommand
         };
         var code = await run.RunAsync(writes);
         if (checks && (writes.Count > 0 || code != ExitCode.Done)) return ExitCode.Partial;
-        Doubt.Refuse(doubt, context);
+        if (isPlan) await RefuseAsync();
         return code;
+
+        Task RefuseAsync()
+        {
+            source.RequireNoStoredIgnored(extra);
+            Doubt.Refuse(doubt, context);
+            return EncryptedKey.CheckAsync(client, writes, WriteMode.Strong, context);
+        }
 
         bool IsGiven(Option option) => parse.GetResult(option) is { Implicit: false };
 

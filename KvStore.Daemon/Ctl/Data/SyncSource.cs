@@ -17,6 +17,7 @@ namespace KvStore.Daemon.Ctl.Data;
 internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
 {
     private const int ShownDoubts = 20;
+    private const string AddAdvice = "Run 'git add --force' for what belongs to the source";
 
     /// <summary>Each doubt, with the key that it concerns, if that is known.</summary>
     private readonly List<(byte[]? Key, string Text)> _doubts = [];
@@ -74,20 +75,28 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     }
 
     /// <summary>Names the doubtful files that a plan would write, and returns the doubt about the source.</summary>
-    /// <param name="extra">The stored keys that the source lacks.</param>
-    public Doubt? DoubtOf(KeyPlan plan, List<byte[]> extra)
+    public Doubt? DoubtOf(KeyPlan plan)
     {
         var written = _doubts.Where(doubt => doubt.Key is null || plan.ConditionOf(doubt.Key) is not null).ToList();
         Tell([.. written.Select(doubt => doubt.Text)]);
         if (written.Count > 0)
             return new Doubt("the source is doubtful", "Correct what is named above", "store it as it is");
-        if (_folder is not { Ignored: [_, ..] }) return null;
-        const string Add = "Run 'git add --force' for what belongs to the source";
-        if (!HasContent) return new Doubt("git ignores all files of the source", Add, "store none");
-        var ignored = _folder.Ignored.ToHashSet();
-        return extra.Select(NameOf).FirstOrDefault(ignored.Contains) is not { } name ? null : new Doubt(
-            $"git ignores {Shown(name)}, so sync leaves it out, but its key is stored",
-            $"{Add}, delete the key, or keep it with --exclude", "treat the file as absent");
+        return _folder is { Ignored: [_, ..] } && !HasContent
+            ? new Doubt("git ignores all files of the source", AddAdvice, "store none")
+            : null;
+    }
+
+    /// <summary>
+    /// Such a key would go stale, or be pruned. --yes does not overrule this, because pipelines give it with --prune.
+    /// </summary>
+    /// <param name="extra">The stored keys that the source lacks.</param>
+    /// <exception cref="UsageException">git ignores the file of one of them.</exception>
+    public void RequireNoStoredIgnored(List<byte[]> extra)
+    {
+        var ignored = _folder?.Ignored.ToHashSet() ?? [];
+        if (extra.Select(NameOf).FirstOrDefault(ignored.Contains) is not { } name) return;
+        throw new UsageException($"git ignores {Shown(name)}, so sync leaves it out, but its key is stored. "
+            + $"Nothing was changed. {AddAdvice}, delete the key, or keep it with --exclude");
     }
 
     /// <exception cref="KvException">A prune would delete the keys of files that are not checked out.</exception>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -35,10 +36,13 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         await using (client)
         {
             using var names = new NamesRequest(client);
+            var first = new WriteOperation(kind, keys[0], value, Condition: options.Condition);
+            await EncryptedKey.CheckAsync(client, [first], options.Mode, context);
+            foreach (var key in kind == WriteKind.Delete ? keys : [])
+                await KeyPrefix.CheckKeyAsync(client, key, context);
             var early = await DeleteMissingAsync(client, keys);
             var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;
             await using var recounted = rest > 0 && rest < Distinct(keys).Count ? await context.Stamped(rest).ReconnectAsync(client) : null;
-            if (kind == WriteKind.Put) await EncryptedKey.CheckAsync(client, keys[0], value, options, context);
             int? code = null;
             foreach (var some in keys.Zip(early).Chunk(AtOnce))
             {
@@ -110,8 +114,6 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         else if (options.ReturnsPrevious) PrintPrevious(key, write.Result.Previous, isInList: namesKey);
         else context.Print(WriteDocument.Text(key, kind, write.Result, names, namesKey));
         if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
-        if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
-            context.Say("kvctl: keys take no wildcards; to delete all keys with a prefix, use --prefix");
         return ExitCode.Done;
     }
 

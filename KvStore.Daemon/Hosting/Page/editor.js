@@ -34,6 +34,9 @@ let isUnsettled = false;
 let isSuspended = false;
 let onSaved = null;
 
+/** The clear text whose save over an encrypted value was refused once. */
+let refusedText = null;
+
 const valueOf = usesEscapes => opaque ?? (usesEscapes ? fromEscaped : fromText)($('editor-value').value.replaceAll('\n', lineEnding));
 
 /** Uses escapes if they are wanted, or if the value has bytes that a text area would hide or alter. */
@@ -96,6 +99,7 @@ const setMasked = masked => {
 
 const open = (record, key, saved) => {
   [original, onSaved, isDirty, isUnsettled, isSuspended] = [record, saved, false, false, false];
+  refusedText = null;
   forgetWrite();
   const value = record?.value ?? '';
   const isLarge = value.length > (toText(value.slice(0, editLimit)) === null ? editLimit / 16 : editLimit);
@@ -146,6 +150,9 @@ const showConflict = current => setConflict(current,
 
 const breaksJson = (before, value) => before !== null && isDocument(before, valueLimit) && !isJson(value, valueLimit);
 
+const isEncrypted = value => /^\s*["']?(age-encryption\.org\/|-----BEGIN (AGE ENCRYPTED FILE|PGP MESSAGE)-)/
+  .test(value?.slice(0, 200) ?? '');
+
 /** A write without a change would still wake the key's watchers, and end a lock. So this only tests its condition. */
 const requireUnchanged = async ({ key, tag }) => {
   if ((await get(key, { limitMs: patienceMs })).tag !== tag) throw new ApiError(412, 'The key has changed.');
@@ -157,6 +164,11 @@ const save = async base => {
   if (base === conflicting && needsExpiry(base) && ttl === '') {
     $('ttl').focus();
     return showProblem('Not saved: enter a time to live, or never.');
+  }
+  if (isEncrypted(base.value) && value !== '' && !isEncrypted(value) && refusedText !== value) {
+    refusedText = value;
+    return showProblem('Not saved: the stored value is encrypted, but yours is not. '
+      + 'Encrypt it, too, or repeat the save to store it as clear text.');
   }
   const isSame = value === base.value && ttl === '' && !isUnsettled;
   const question = 'The value was valid JSON, and your text is not. Save it anyway?';

@@ -27,6 +27,20 @@ internal sealed class PageEditTests : PageFixture
     }
 
     [Test]
+    public async Task Clear_text_replaces_an_encrypted_value_only_at_the_second_save()
+    {
+        await PutAsync(Daemon.Ctl.AgeFileTests.Armor);
+        await using var tab = await OpenKeyAsync();
+        await tab.EditAsync("clear");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor-problem", "Not saved: the stored value is encrypted, but yours is not. "
+            + "Encrypt it, too, or repeat the save to store it as clear text.");
+        (await StoredAsync()).ValueText.ShouldNotBe("clear");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor, #value", "clear");
+    }
+
+    [Test]
     public async Task A_save_without_a_change_writes_nothing()
     {
         await PutAsync("x");

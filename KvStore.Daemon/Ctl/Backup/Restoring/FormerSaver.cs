@@ -12,17 +12,21 @@ namespace KvStore.Daemon.Ctl.Backup.Restoring;
 /// </summary>
 internal static class FormerSaver
 {
+    /// <summary>The timer's minute, and some slack. Within it, no other host can have a better restore point.</summary>
+    private static readonly TimeSpan s_usualGap = TimeSpan.FromSeconds(65);
+
     /// <param name="askedMs">The time that --at names, since the Unix epoch.</param>
     public static Doubt? DoubtOf(ClusterHealth cluster, string directory, SnapshotHead head, long pointMs, long askedMs)
     {
         var gap = TimeSpan.FromMilliseconds(askedMs - pointMs);
-        if (gap <= SaverMark.Lifetime || head.ClusterId != cluster.Topology.ClusterId) return null;
+        if (head.ClusterId != cluster.Topology.ClusterId) return null;
         var ownMs = SnapshotDirectory.Chains(directory).Select(chain => chain.LastInOrder.TimeMs).ToHashSet();
         List<string> others =
         [
             .. from member in cluster.Members
                let newestMs = (long)(member.Status?.Backup.TimeMs ?? 0)
                where newestMs > pointMs && !ownMs.Contains(newestMs)
+               where newestMs <= askedMs || gap > s_usualGap
                select member.Member.Name,
         ];
         return others.Count == 0 ? null : new Doubt(

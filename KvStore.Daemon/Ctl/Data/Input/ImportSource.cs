@@ -118,15 +118,22 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
         Settings = SettingsFile.Parse(await SettingsFile.TextAsync(Stream, context.Interrupted), format, prefix);
         Doubt.Refuse(Settings.Doubt, context);
         foreach (var put in Settings.Puts) Doubt.Refuse(ImportDoubts.OfKey(prefix, put.Key.Span), context);
+        if (Settings.Puts.Count > 0 && Settings.Puts.All(put => ImportDoubts.HasTwice(prefix, put.Key.Span)))
+            Doubt.Refuse(ImportDoubts.Doubled(prefix), context);
     }
 
     private async IAsyncEnumerable<WriteOperation> ReadRecordsAsync(ImportRecords records)
     {
         var reader = records.ReaderOf(Stream);
         FormatException? fault = null;
+        bool? isDoubled = null;
         try
         {
-            await foreach (var put in PutsAsync(reader, records, found => fault = found)) yield return put;
+            await foreach (var put in PutsAsync(reader, records, found => fault = found))
+            {
+                isDoubled = isDoubled != false && ImportDoubts.HasTwice(prefix, put.Key.Span);
+                yield return put;
+            }
         }
         finally
         {
@@ -137,6 +144,7 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
             throw Refusal(fault);
         if (fault is null && reader.Position < Offset) throw BeyondEnd(reader);
         Doubt.Refuse(fault is null ? DoubtOf(reader, records) : ImportDoubts.Broken(fault), context);
+        if (isDoubled == true) Doubt.Refuse(ImportDoubts.Doubled(prefix), context);
         _isChecked = true;
     }
 

@@ -1,33 +1,44 @@
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Input;
+using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Data.Queries;
 
-/// <summary>Keeps a manual put from disclosing a secret under a key whose value is encrypted.</summary>
+/// <summary>Keeps a manual command from disclosing a secret under a key whose value is encrypted.</summary>
 internal static class EncryptedKey
 {
+    /// <summary>Ciphertext shows in its first bytes, and the search in a large value would take seconds.</summary>
+    private const int HeadBytes = 16 << 10;
+
+    /// <summary>Each of the records that are read together may have 16 MiB.</summary>
+    private const int AtOnce = 32;
+
     /// <summary>A fast write needs no primary, so it must not wait for one, however long its timeout is.</summary>
     private static readonly TimeSpan s_fastTimeout = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Doubt s_disclosure = new(
-        "the stored value is encrypted, but the new one is not", "Encrypt it, too", "store it as clear text");
-
-    /// <exception cref="UsageException">Clear text would replace ciphertext.</exception>
+    /// <exception cref="UsageException">One of the writes would replace ciphertext by clear text.</exception>
     public static async Task CheckAsync(
-        KvClient client, byte[] key, ReadOnlyMemory<byte> value, WriteOptions options, CtlContext context)
+        KvClient client, IEnumerable<WriteOperation> writes, WriteMode mode, CtlContext context)
     {
         if (!context.Settings.WriteOrigin.IsManual || context.Settings.Insists) return;
-        if (options.Condition == WriteCondition.IfAbsent || value.IsEmpty || IsCiphertext(value.Span)) return;
-        var isFast = options.Mode == WriteMode.Fast;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
-        limit.CancelAfter(isFast ? s_fastTimeout : context.Settings.Timeout / 4);
+        var puts = writes.Where(write =>
+            write is { Kind: WriteKind.Put, Value.IsEmpty: false, Condition.Kind: not ConditionKind.IfAbsent });
         try
         {
-            var read = new ReadOptions(ReadConsistency.Local, WireRevision.None);
-            var stored = await client.GetAsync(key.AsMemory(), read, limit.Token);
-            if (IsCiphertext(stored.Value.Span)) Doubt.Refuse(s_disclosure, context);
+            foreach (var some in puts.Chunk(AtOnce))
+            {
+                using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
+                limit.CancelAfter(mode == WriteMode.Fast ? s_fastTimeout : context.Settings.Timeout / 4);
+                var keys = Array.ConvertAll(some, put => put.Key);
+                var stored = await client.GetManyAsync(keys, new ReadOptions(ReadConsistency.Local), limit.Token);
+                foreach (var (put, old) in some.Zip(stored))
+                {
+                    if (IsCiphertext(old.Value.Span) && !IsCiphertext(put.Value.Span))
+                        Doubt.Refuse(DisclosureOf(put.Key), context);
+                }
+            }
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
@@ -35,6 +46,13 @@ internal static class EncryptedKey
         }
     }
 
-    private static bool IsCiphertext(ReadOnlySpan<byte> value) =>
-        AgeFile.Of(value) is not null || ForeignCiphertext.Of(value) is not null;
+    private static Doubt DisclosureOf(ReadOnlyMemory<byte> key) => new(
+        $"the stored value of {Obstacle.Quoted(key)} is encrypted, but the new one is not", "Encrypt it, too",
+        "store it as clear text");
+
+    private static bool IsCiphertext(ReadOnlySpan<byte> value)
+    {
+        var head = value[..Math.Min(value.Length, HeadBytes)];
+        return AgeFile.Of(head) is not null || ForeignCiphertext.Of(head) is not null;
+    }
 }

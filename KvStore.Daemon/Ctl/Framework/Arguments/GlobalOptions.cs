@@ -165,6 +165,9 @@ internal sealed class GlobalOptions
         /// <summary>Whether --yes was given, which overrules each <see cref="Doubt"/>.</summary>
         public bool Insists { get; init; }
 
+        /// <summary>The kinds of doubts that --yes has overruled so far. Each is reported once.</summary>
+        public HashSet<string> Overruled { get; } = [];
+
         public required bool NoColor { get; init; }
 
         /// <inheritdoc cref="Hello.WriteOrigin"/>

@@ -24,8 +24,15 @@ internal sealed record Doubt(string Cause, string Remedy, string Insistence)
     /// <exception cref="UsageException">There is a doubt, and the command line has no --yes.</exception>
     public static void Refuse(Doubt? doubt, CtlContext context)
     {
-        if (doubt is null || context.Settings.Insists) return;
-        throw new UsageException(
-            $"{doubt.Cause}. Nothing was changed. {doubt.Remedy}, or add {OptionName} to {doubt.Insistence}");
+        if (doubt is null) return;
+        if (!context.Settings.Insists)
+        {
+            throw new UsageException(
+                $"{doubt.Cause}. Nothing was changed. {doubt.Remedy}, or add {OptionName} to {doubt.Insistence}");
+        }
+
+        // A script may give the option for another reason, so its log must show what that has overruled.
+        if (context.Settings.Overruled.Add(doubt.Insistence))
+            context.Say($"kvctl: {doubt.Cause}. {OptionName} tells kvctl to {doubt.Insistence}");
     }
 }

@@ -73,6 +73,18 @@ internal static class KeyPrefix
     public static Task CheckDeletionAsync(KvClient client, byte[] prefix, CtlContext context) =>
         CheckAsync(client, prefix, "delete that key, too", WildcardOf(prefix), context);
 
+    /// <summary>Checks the key of a manual delete, which may have been meant as a folder or a pattern.</summary>
+    /// <exception cref="UsageException">It has no record, but keys below it have.</exception>
+    public static async Task CheckKeyAsync(KvClient client, byte[] key, CtlContext context)
+    {
+        if (key is not [.., (byte)'/' or (byte)'*'] || !context.Settings.WriteOrigin.IsManual) return;
+        var prefix = key.AsSpan().TrimEnd((byte)'*').ToArray();
+        if (context.Settings.Insists || await FirstKeyAsync(client, prefix, [], context) is not { } below) return;
+        if (await FirstKeyAsync(client, key, [], context) is { } own && own.Length == key.Length) return;
+        var cause = $"'{KeyText.Display(key)}' is no key, so keys such as '{KeyText.Display(below)}' would stay";
+        Doubt.Refuse(new Doubt(cause, "For all keys with a prefix, use --prefix", "delete only that key"), context);
+    }
+
     /// <summary>Checks a prefix that a token is about to get.</summary>
     /// <inheritdoc cref="CheckAsync"/>
     public static Task CheckGrantAsync(KvClient client, byte[] prefix, CtlContext context) =>

@@ -89,7 +89,9 @@ internal sealed class KeyHistoryTable
     private static string ValueOf(RecordedChange change)
     {
         if (change is { Found: true, Value: null, ValueBytes: 0 }) return "(expired, not kept)";
-        if (change.Value is not { } value) return change.Found ? $"({HumanText.Bytes((ulong)change.ValueBytes)}, not kept)" : "";
+        var size = HumanText.Bytes((ulong)change.ValueBytes);
+        if (change.LacksLargeValue) return $"({size})";
+        if (change.Value is not { } value) return change.Found ? $"({size}, not kept)" : "";
         var length = Math.Min(value.Length, ShownBytes);
         while (length < value.Length && length > ShownBytes - 3 && value.Span[length] is >= 0x80 and < 0xC0) length--;
         var text = EscapedText.Shortened(KeyText.Display(value.Span[..length]).Replace(@"\x0a", @"\n", StringComparison.Ordinal));

@@ -81,13 +81,32 @@ internal sealed class ExactValueTests
         await kvctl.RunAsync(encrypt);
         var refused = await kvctl.RunAsync("put", "k", "hunter2");
         refused.Code.ShouldBe(ExitCode.Usage);
-        refused.Error.ShouldContain("the stored value is encrypted");
+        refused.Error.ShouldContain("the stored value of 'k' is encrypted");
         (await kvctl.RunAsync("get", "k", "--raw", "--quorum")).Out.ShouldBe(AgeFileTests.Armor);
 
         foreach (var words in (string[][])[encrypt, ["put", "k", "clear", "--yes"], ["put", "k", "again"], encrypt])
             (await kvctl.RunAsync(isTerminal: true, words)).Code.ShouldBe(ExitCode.Done);
         kvctl.Variables["KVCTL_MANUAL"] = "false";
         (await kvctl.RunAsync("put", "k", "a program's")).Code.ShouldBe(ExitCode.Done);
+    }
+
+    [TestCase("sync - s/")]
+    [TestCase("import - --format env --prefix s/")]
+    [TestCase("copy other/ s/ --overwrite")]
+    public async Task Nor_does_it_in_a_command_with_many_keys(string line)
+    {
+        await using var scene = History.UndoScene.Manual();
+        scene.Put("other/A", "clear");
+        scene.Put("s/A", AgeFileTests.Armor);
+        scene.Gateway.Piped = "A=clear";
+        var refused = await scene.RunAsync(line.Split(' '));
+        (refused.Code, scene.ValueOf("s/A")).ShouldBe((ExitCode.Usage, AgeFileTests.Armor));
+        refused.Error.ShouldContain("'s/A' is encrypted");
+
+        scene.Put("s/A", "plain");
+        (await scene.Gateway.RunAsync(isTerminal: true, line.Split(' '))).Code.ShouldBe(ExitCode.Done);
+        scene.Put("s/A", AgeFileTests.Armor);
+        (await scene.RunAsync([.. line.Split(' '), "--yes"])).Code.ShouldBe(ExitCode.Done);
     }
 
     [Test]

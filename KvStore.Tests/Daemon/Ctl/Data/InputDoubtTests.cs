@@ -48,6 +48,10 @@ internal sealed class InputDoubtTests
     [TestCase("import @a.env --prefix s", "A=1", "look like 'sA'", "sA=1")]
     [TestCase("sync @a.env s/", "PASSWORD=abc #123", "line 1: PASSWORD: the text from # on", "s/PASSWORD=abc")]
     [TestCase("sync @a.env s/", "A=1\nA=2", "line 2: A is set again", "s/A=2")]
+    [TestCase("import - --prefix s/", "{'key':'s/a','value':'1'}", "would get it twice", "s/s/a=1")]
+    [TestCase("import @a.yaml --prefix s/", "s:\n  a: 1", "would get it twice", "s/s/a=1")]
+    [TestCase("import -", "{'message':'Not Found'}", "the error of a server", "message=Not Found")]
+    [TestCase("sync - s/", "{'error':{'code':403}}", "the error of a server", "s/error/code=403")]
     [TestCase("sync @a.yaml s/", "a: [b]", "line 1: a: a list", "s/a/0=b")]
     public async Task A_doubt_is_refused_until_the_user_insists(string line, string text, string cause, string? stored)
     {
@@ -88,6 +92,12 @@ internal sealed class InputDoubtTests
     [TestCase("sync @a.env s/", "A=a # b\nA=a\nB=a#b\nC=\"a #b\"", "s/A=a s/B=a#b s/C=a #b")]
     [TestCase("sync @a.yaml s/", "v: 1.10\r\ndb:\r\n  password: \"[0027]\"", "s/db/password=[0027] s/v=1.10")]
     [TestCase("sync @a s/ --format csv", "\ufeffid;key;value\r\n1;PORT;8080", "s/PORT=8080")]
+    [TestCase("import @a --prefix s/", Record + "{'key':'s/b','value':'2'}", "s/a=1 s/s/b=2")]
+    [TestCase("import @a --prefix s/", "{'key':'t/s/a','value':'1'}", "s/t/s/a=1")]
+    [TestCase("import @a", "{'key':'s/s/a','value':'1'}", "s/s/a=1")]
+    [TestCase("import @a.json", "{'message':'Hello','port':80}", "message=Hello port=80")]
+    [TestCase("import @a.json", "{'status':'open','title':'Shop'}", "status=open title=Shop")]
+    [TestCase("import @a.yaml", "message: Hello", "message=Hello")]
     [TestCase("import @a.csv", "id,key,value\n1,PORT,8080", "PORT=8080")]
     public async Task A_look_alike_passes_on_an_unattended_terminal(string line, string text, string stored)
     {

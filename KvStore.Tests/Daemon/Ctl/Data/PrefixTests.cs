@@ -50,8 +50,25 @@ internal sealed class PrefixTests
     public async Task A_star_gets_a_hint()
     {
         await using var node = await FilledAsync("tmp/a");
-        (await CtlRun.AtAsync(node, "delete", "tmp/*")).Error.ShouldContain("use --prefix");
         (await CtlRun.AtAsync(node, "delete", "--prefix", "tmp/*")).Error.ShouldContain("Leave out the *");
+    }
+
+    [TestCase("tmp/*", "tmp/a", ExitCode.Usage)]
+    [TestCase("tmp/", "tmp/a", ExitCode.Usage)]
+    [TestCase("tmp/", "tmp/ tmp/a", ExitCode.Done)]
+    [TestCase("tmp/*", "tmp/* tmp/a", ExitCode.Done)]
+    [TestCase("tmp/", "other", ExitCode.Done)]
+    [TestCase("tmp", "tmp/a", ExitCode.Done)]
+    public async Task A_folder_or_a_pattern_in_place_of_a_key_is_refused(string key, string keys, int code)
+    {
+        await using var node = await FilledAsync(keys.Split(' '));
+        foreach (var options in (string[][])[[], ["--yes"]])
+        {
+            var run = await CtlRun.AnsweringAsync("", ["delete", key, "--endpoints", node.Address, .. options], []);
+            var isRefused = code == ExitCode.Usage && options is [];
+            run.Code.ShouldBe(isRefused ? ExitCode.Usage : ExitCode.Done);
+            run.Error.Contains("use --prefix", StringComparison.Ordinal).ShouldBe(isRefused);
+        }
     }
 
     [TestCase("user/4", "user/4/name user/42/name", "also covers 'user/42/name'")]

@@ -126,11 +126,12 @@ internal sealed class SyncDoubtTests
     {
         await RunAsync("put Pown 1");
         Sh(Repository + "echo own > ../.gitignore; touch a own");
-        foreach (var line in (string[])["sync DIR P", "sync DIR P --prune"])
+        foreach (var line in (string[])["sync DIR P", "sync DIR P --prune", "sync DIR P --prune --yes"])
             (await RunAsync(line)).Error.ShouldContain("but its key is stored. Nothing was changed");
         (await RunAsync("sync DIR P --prune --exclude own")).Code.ShouldBe(ExitCode.Done);
         (await StoredAsync()).ShouldBe("a own");
-        (await RunAsync("sync DIR P --prune --yes")).Code.ShouldBe(ExitCode.Done);
+        await RunAsync("delete Pown");
+        (await RunAsync("sync DIR P --prune")).Code.ShouldBe(ExitCode.Done);
         (await StoredAsync()).ShouldBe("a");
     }
 

@@ -29,6 +29,7 @@ internal sealed class LargeUndoTests
         }
 
         scene.Restart(aheadMs: 0, reboots: false);
+        (await scene.RunAsync("history", "show", "shop/a")).Out.ShouldContain("(293.0 KiB)");
         (await scene.RunAsync("get", "shop/a", "--at", revision, "--raw")).Out.Equals(Large('a')).ShouldBeTrue();
         foreach (var letter in "cba")
         {

@@ -38,7 +38,8 @@ internal sealed class LossTests
             }
 
             var run = await RunAsync(scene, $"{line} --yes --json");
-            (run.Code, Said(run), scene.ValueOf("shop/a") == s_large).ShouldBe((0, "", false), line);
+            (run.Code, scene.ValueOf("shop/a") == s_large).ShouldBe((0, false), line);
+            run.Error.ShouldContain("--yes tells kvctl to proceed without an undo");
             run.Document.GetProperty("change_id").GetString().ShouldBeNull(line);
         }
     }

@@ -29,9 +29,12 @@ internal sealed class SettingList(byte[] prefix, bool findsSecrets = false)
     /// <summary>Whether the file had nothing but blanks, not even a comment.</summary>
     public bool IsBlank { get; init; }
 
+    public bool IsJson { get; init; }
+
     public Doubt? Doubt => this switch
     {
         { IsBlank: true } => ImportDoubts.Empty,
+        { IsJson: true } when ImportDoubts.OfErrorBody(Names) is { } error => error,
         { Doubts.All: [var only] } => new(only, "Correct that line", "read it as described"),
         { Doubts.All: [_, ..] all } => new(string.Join("\n  ", all), "Correct these lines", "read them as described"),
         _ => null,

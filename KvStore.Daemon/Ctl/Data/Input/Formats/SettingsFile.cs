@@ -38,7 +38,11 @@ internal static class SettingsFile
     /// <exception cref="FormatException">It names the line and the cause.</exception>
     public static SettingList Parse(string text, ImportFormat format, byte[] prefix, bool findsSecrets = false)
     {
-        var settings = new SettingList(prefix, findsSecrets) { IsBlank = string.IsNullOrWhiteSpace(text) };
+        var settings = new SettingList(prefix, findsSecrets)
+        {
+            IsBlank = string.IsNullOrWhiteSpace(text),
+            IsJson = format == ImportFormat.Json,
+        };
         try
         {
             var dialect = format == ImportFormat.Dotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
