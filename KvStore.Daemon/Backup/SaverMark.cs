@@ -54,6 +54,14 @@ internal sealed class SaverMark(string directory, TimeProvider time)
         Overwrite(_failure, "\n"u8);
     });
 
+    /// <summary>It writes in place: a full disk allows that, and a reader never sees an empty file.</summary>
+    public static void Overwrite(string path, ReadOnlySpan<byte> bytes)
+    {
+        if (new FileInfo(path).LinkTarget is not null) throw new IOException($"'{path}' is a symbolic link: delete it");
+        using var file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
+        RandomAccess.Write(file, bytes, fileOffset: 0);
+    }
+
     private static void Try(Action write)
     {
         try
@@ -64,14 +72,6 @@ internal sealed class SaverMark(string directory, TimeProvider time)
         {
             // The mark then expires, and another host takes over.
         }
-    }
-
-    /// <summary>It writes in place: a full disk allows that, and a reader never sees an empty file.</summary>
-    private static void Overwrite(string path, ReadOnlySpan<byte> bytes)
-    {
-        if (new FileInfo(path).LinkTarget is not null) throw new IOException($"'{path}' is a symbolic link: delete it");
-        using var file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
-        RandomAccess.Write(file, bytes, fileOffset: 0);
     }
 
     private bool IsYounger(string path, TimeSpan age) =>

@@ -1,6 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
@@ -100,8 +101,14 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
 
     /// <summary>Connects to the cluster of another client in the same way, but with this context's origin of writes.</summary>
     /// <exception cref="KvException">No endpoint of that cluster answers.</exception>
-    public async Task<KvClient> ReconnectAsync(KvClient other) => await KvClient.ConnectAsync(
-        other.Options with { WriteOrigin = settings.WriteOrigin, ClusterId = other.KnownTopology?.ClusterId ?? 0 }, interrupted);
+    /// <exception cref="UsageException">A doubt is open. The writes of each bulk command begin here.</exception>
+    public async Task<KvClient> ReconnectAsync(KvClient other)
+    {
+        Doubt.Refuse(null, this);
+        var clusterId = other.KnownTopology?.ClusterId ?? 0;
+        return await KvClient.ConnectAsync(
+            other.Options with { WriteOrigin = settings.WriteOrigin, ClusterId = clusterId }, interrupted);
+    }
 
     /// <summary>
     /// Connects. A user who may open the local node's socket also gets credentials for the other nodes, and keeps them if the local node stops.

@@ -5,6 +5,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Framework.Help;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -128,7 +129,10 @@ internal static class CtlMain
     {
         try
         {
-            return await command.RunAsync(parse, context);
+            // A plan ends as its command would.
+            var code = await command.RunAsync(parse, context);
+            Doubt.Refuse(null, context);
+            return code;
         }
         catch (KvException) when (command.IsService && context.Interrupted.IsCancellationRequested)
         {

@@ -21,11 +21,18 @@ internal sealed record BackupProblem(string What, string Advice)
         foreach (var copy in LastCopy.All(cluster).Where(copy => copy.IsProblem))
             yield return new(copy.Sentence, $"On {copy.Node}, 'sudo journalctl -u kvd-snapshot-copy' says why.");
 
+        var offers = cluster.Members.Where(member => member.Status is { Backup.Rank: not SaverRank.None }).ToList();
+        if (offers is [var first, ..] && offers.TrueForAll(member => member.Status!.Backup.Rank == SaverRank.Failed))
+        {
+            yield return new(
+                "The automatic backup has failed on each member",
+                $"On {first.Member.Name}, 'sudo journalctl -u kvd-snapshot-auto' says why.");
+        }
+
         var saver = cluster.Members.FirstOrDefault(member => member.Status is { Backup.HasIncrements: true });
         if (saver is null || NewestRestorePoint.Of(cluster) is not { } point || point.Age <= s_latestIncrement)
             yield break;
-        var isAutomatic = cluster.Members.Any(member => member.Status is { Backup.Rank: not SaverRank.None });
-        var (host, unit) = isAutomatic ? (point.Node, "auto") : (saver.Member.Name, "incremental");
+        var (host, unit) = offers.Count > 0 ? (point.Node, "auto") : (saver.Member.Name, "incremental");
         yield return new(
             point.Sentence, $"On {host}, 'sudo journalctl -u kvd-snapshot-{unit}' says why there is no newer one.");
     }

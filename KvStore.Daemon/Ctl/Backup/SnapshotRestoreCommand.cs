@@ -61,7 +61,9 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (_source.Automatic is var (directory, askedMs))
         {
             var cluster = await ClusterSurvey.AskAsync(client, context);
-            Doubt.Refuse(FormerSaver.DoubtOf(cluster, directory, snapshot.Head, snapshot.End.TimeMs, askedMs), context);
+            var doubt = FormerSaver.DoubtOf(cluster, directory, snapshot.Head, snapshot.End.TimeMs, askedMs);
+            Doubt.Collect(doubt, context);
+            if (prefix is null) Doubt.Refuse(null, context);
         }
 
         if (parse.GetValue(_onlyToken) is { } name)

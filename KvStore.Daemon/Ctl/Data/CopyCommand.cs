@@ -46,7 +46,7 @@ internal sealed class CopyCommand : CtlCommand
         var to = PrefixOf(parse.GetRequiredValue(_to));
         List<ReadOnlyMemory<byte>> named = [.. parse.GetValue(_only)!.Distinct().Select(name => KeyOf(from, name))];
         var isPlan = parse.GetValue(_plan.Plan);
-        if (!isPlan) Doubt.Refuse(KeyPrefix.EmptyPartOf(to), context);
+        Doubt.Collect(KeyPrefix.EmptyPartOf(to), context);
 
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
@@ -63,9 +63,7 @@ internal sealed class CopyCommand : CtlCommand
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put, replaces)).OfType<WriteOperation>()];
         if (plan.Counts.Replaced > 0 && !parse.GetValue(_overwrite)) throw Occupied(plan);
         await EncryptedKey.CheckAsync(client, writes, WriteMode.Strong, context);
-        var code = await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
-        Doubt.Refuse(KeyPrefix.EmptyPartOf(to), context);
-        return code;
+        return await new PlanRun(client, plan, to, context) { IsPlan = isPlan }.RunAsync(writes);
     }
 
     private static byte[] PrefixOf(string word)

@@ -68,7 +68,7 @@ internal sealed class ImportCommand : CtlCommand
         _plan.RequirePlanForDiff(parse);
         KeyPrefix.RefuseWildcard(prefix);
         if (path != "-" && Directory.Exists(path)) throw new UsageException($"cannot read '{path}': it is a directory. 'kvctl sync' stores its files");
-        Doubt.Refuse(ImportDoubts.OfPrefix(parse.GetValue(_prefix) is null ? null : prefix), context);
+        Doubt.Collect(ImportDoubts.OfPrefix(parse.GetValue(_prefix) is null ? null : prefix), context);
         context = _mode.OutputOf(parse, context);
         var source = new ImportSource(format, prefix, context)
         {

@@ -98,9 +98,9 @@ internal sealed class SyncCommand : CtlCommand
         context.RetryBriefly();
         await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
         var (plan, writes, extra) = await CompareAsync(client, _plan.DetailOf(parse, context));
-        var doubt = KeyPrefix.EmptyPartOf(prefix) ?? source.DoubtOf(plan)
-            ?? (needsEquality && !checks ? DoubtOfWait(extra) : null);
-        if (!isPlan) await RefuseAsync();
+        Doubt?[] doubts =
+            [KeyPrefix.EmptyPartOf(prefix), source.DoubtOf(plan), needsEquality && !checks ? DoubtOfWait(extra) : null];
+        if (!isPlan) await DoubtAsync();
         if (!prunes && !needsEquality && extra.Count > 0)
             context.Say($"kvctl: the source lacks {Named(extra)}. Only --prune deletes such keys");
         var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
@@ -114,13 +114,13 @@ internal sealed class SyncCommand : CtlCommand
         };
         var code = await run.RunAsync(writes);
         if (checks && (writes.Count > 0 || code != ExitCode.Done)) return ExitCode.Partial;
-        if (isPlan) await RefuseAsync();
+        if (isPlan) await DoubtAsync();
         return code;
 
-        Task RefuseAsync()
+        Task DoubtAsync()
         {
             source.RequireNoStoredIgnored(extra);
-            Doubt.Refuse(doubt, context);
+            foreach (var doubt in doubts) Doubt.Collect(doubt, context);
             return EncryptedKey.CheckAsync(client, writes, WriteMode.Strong, context);
         }
 

@@ -187,7 +187,7 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
                 advice += $". {InputFormats.Advice}";
             var settings = SettingsFile.Parse(text, format, prefix, IsStrict && !FileDoubts.IsTemplate(path));
             if (IsStrict && !settings.IsBlank) foreach (var doubt in settings.Doubts.All) Warn(doubt);
-            else Doubt.Refuse(settings.Doubt, context);
+            else Doubt.Collect(settings.Doubt, context);
             HasContent = settings.Puts.Count > 0;
             return settings.Puts;
         }

@@ -40,6 +40,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
             await EncryptedKey.CheckAsync(client, [first], options.Mode, context);
             foreach (var key in kind == WriteKind.Delete ? keys : [])
                 await KeyPrefix.CheckKeyAsync(client, key, context);
+            Doubt.Refuse(null, context);
             var early = await DeleteMissingAsync(client, keys);
             var rest = Distinct(keys.Where((_, place) => early[place] is null)).Count;
             await using var recounted = rest > 0 && rest < Distinct(keys).Count ? await context.Stamped(rest).ReconnectAsync(client) : null;

@@ -52,7 +52,7 @@ internal sealed class RollbackCommand : RevertingCommand
         if (parse.GetValue(_recorded)) point = point!.AsRecorded();
         var plan = await PlanAsync(client, name, isKey, point, parse.GetValue(_skip), context);
         var written = plan.Written.Select(step => step.Key.ToArray());
-        if (!isKey) Doubt.Refuse(KeyPrefix.NeighbourOf(name, written, "roll that key back, too"), context);
+        if (!isKey) Doubt.Collect(KeyPrefix.NeighbourOf(name, written, "roll that key back, too"), context);
         if (to is null && plan.Steps is [var last] && SurpriseOf(last) is { } surprise)
             context.Say($"kvctl: {surprise}; --to goes further back, to a revision from 'kvctl history show'");
         return await WriteAsync(client, plan, name, parse, context, namesKey: isKey);

@@ -62,8 +62,7 @@ internal sealed class RightsOptions
             : result;
     }
 
-    /// <summary>Checks each prefix that gives the token a new right.</summary>
-    /// <exception cref="UsageException">One of them is doubtful.</exception>
+    /// <summary>Collects the doubts about each prefix that gives the token a new right.</summary>
     public static async Task CheckNewPrefixesAsync(
         KvClient client, AccessToken token, AccessToken? before, CtlContext context)
     {

@@ -55,6 +55,7 @@ internal sealed class TokenCreateCommand : AdminCommand
         }
 
         await RightsOptions.CheckNewPrefixesAsync(client, token, before: null, context);
+        Doubt.Refuse(null, context);
         if (name == AccessToken.Anybody) await AdmitAnybodyAsync(context, client, token, wasOpen: !known.IsSecured);
         else
         {

@@ -2,6 +2,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
@@ -119,6 +120,26 @@ internal sealed class AutomaticBackupTests
             cluster, folder.Path, head with { ClusterId = cluster.Topology.ClusterId }, Ms("01:01"), Ms(asked));
         (doubt?.Cause.EndsWith("are on n2", StringComparison.Ordinal)).ShouldBe(doubts ? true : null);
     }
+
+    [TestCase(true, "03:00", "02:00")]
+    [TestCase(false, "01:02", "02:00")]
+    [TestCase(false, "03:00", "00:30")]
+    public void A_former_saver_knows_of_later_backups_after_the_cluster_is_lost(bool doubts, string asked, string noted)
+    {
+        using var folder = new ChainFolder();
+        var head = SnapshotDirectory.HeadOf(Automatic(folder, "01:00")[0], Assert.Fail)!;
+        new LaterBackup(Ms("01:30"), "a-longer-name").Write(folder.Path, head.ClusterId);
+        new LaterBackup(Ms(noted), "n7").Write(folder.Path, head.ClusterId);
+        new LaterBackup(Ms("02:30"), "n8").Write(folder.Path, head.ClusterId + 1);
+        var doubt = FormerSaver.DoubtOf(ClusterOf([]), folder.Path, head, Ms("01:01"), Ms(asked));
+        (doubt?.Cause.EndsWith("are on n7", StringComparison.Ordinal)).ShouldBe(doubts ? true : null);
+    }
+
+    [TestCase(true, "Failed", "Failed", "None")]
+    [TestCase(false, "Failed", "Cramped", "None")]
+    [TestCase(false, "None", "None", "None")]
+    public void It_is_a_problem_at_once_if_no_member_can_save(bool isProblem, params string[] hosts) =>
+        BackupProblem.Of(ClusterOf(hosts)).Any(problem => problem.What.Contains("each member")).ShouldBe(isProblem);
 
     private static AutomaticChains ChainsOf(ChainFolder folder) => new(folder.Path, Cluster, Assert.Fail);
 

@@ -31,7 +31,7 @@ internal sealed class EncryptedValueTests : ServiceFixture
             kvctl get $KEY/{pasted,empty,plain,missing} --default three --age-identity own
             kvctl get $KEY/large --raw | cmp - <(kvctl get $KEY/large --raw --age-identity own) -s || echo stored
             """);
-        (result.Out, result.Error).ShouldBe(("one\n\n\ntwo\nthree\nstored\n", ""));
+        (result.Out, result.Error).ShouldBe(("one\n\ntwo\nthree\nstored\n", ""));
     }
 
     [Test]

@@ -22,7 +22,7 @@ internal sealed class DefaultHistoryTests
         cluster.OutputOf("history", "list").ShouldMatch(@"\(all keys\) +manual +20 +7d +the bootstrap");
 
         // The history is complete from before the moment at which each partition has logged its policy.
-        cluster.Done("rollback", "--prefix", "greet", "--to", "10m");
+        cluster.Done("rollback", "--prefix", "greeting", "--to", "10m");
         cluster.Operate("get", "greeting").ExitCode.ShouldBe(3);
     }
 
@@ -38,8 +38,10 @@ internal sealed class DefaultHistoryTests
         cluster.Done("exec", "--env", "other/", "--", KvdBinary.Ctl, "put", "{job}/state", "2");
         cluster.Done("exec", "--env", "other/", "--", "env", "KVCTL_MANUAL=true", KvdBinary.Ctl, "put", "{job}/manual", "3");
 
-        cluster.Done("rollback", "--prefix", "{job}/", "--to", time);
+        var rollback = cluster.Operate("rollback", "--prefix", "{job}/", "--to", time);
 
+        rollback.ExitCode.ShouldBe(10, $"{rollback}");
+        rollback.Error.ShouldContain("keys that do not get their wanted state: 2");
         cluster.OutputOf("scan", "{job}/", "--keys-only").ShouldBe("{job}/env/A\n{job}/fenced\n{job}/state");
     }
 
@@ -66,7 +68,7 @@ internal sealed class DefaultHistoryTests
         cluster.OutputOf("scan", "shop/K", "--count").ShouldBe("10000");
         cluster.OutputOf("get", "shop/K9999").ShouldBe("v9999");
         cluster.OutputOf("scan", "shop/program/", "--count").ShouldBe($"{written}");
-        cluster.OutputOf("history", "show", "shop/K7").ShouldContain("delete    operator");
+        cluster.OutputOf("history", "show", "shop/K7").ShouldMatch("delete +operator");
 
         // Now both write the very keys that the undo brings back, before its plan and during it.
         undo = UndoScene.UndoOf(cluster.OutputOf("delete", "--prefix", "shop/K", "--yes"));

@@ -42,9 +42,10 @@ internal sealed class IncrementalSnapshotTests
         Save();
 
         string[] restore = ["snapshot", "restore", _directory, "--at", saved.GetProperty("as_of").GetString()!, "--overwrite"];
-        var plan = _cluster.Done([.. restore, "--prefix", "user/4", "--plan"]);
+        var plan = _cluster.Operate([.. restore, "--prefix", "user/4", "--plan"]);
+        plan.ExitCode.ShouldBe(2);
         plan.Out.ShouldStartWith("replace user/4\nreplace user/42\ndelete  user/43\nadd     user/44\nNothing was changed.");
-        plan.Error.ShouldContain("ends within a name, so it also covers longer names, such as 'user/42'");
+        plan.Error.ShouldContain("ends within a name, so it also covers 'user/4");
         _cluster.Done([.. restore, "--prefix", "user/", "--plan"]).Error.ShouldNotContain("within a name");
 
         _cluster.Done([.. restore, "--key", "user/4"]).Out.ShouldStartWith("Records added: 0, replaced: 1, deleted: 0, kept: 0.");

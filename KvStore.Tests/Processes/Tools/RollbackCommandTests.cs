@@ -161,7 +161,8 @@ internal sealed class RollbackCommandTests
 
         Kvctl.Run(_token, "put", "one/own", "x").ExitCode.ShouldBe(0);
         Kvctl.Run(_token, "rollback", "one/own", "--plan").Error.ShouldBeEmpty();
-        _cluster.Done("rollback", "one/own").Error.ShouldContain("this undoes changes of deploy");
+        _cluster.Done("rollback", "one/own", "--plan").Error.ShouldContain("this undoes changes of deploy");
+        _cluster.Done("rollback", "one/own");
         await _client.PutAsync("one/created", "x");
         _cluster.OutputOf("rollback", "one/created").ShouldStartWith("delete  one/created");
     }
@@ -174,9 +175,8 @@ internal sealed class RollbackCommandTests
         foreach (var key in (string[])["short/k", "short/j"]) await _client.PutAsync(key, "0");
         await _client.PutAsync("short/large", new byte[300_000]);
         var time = await TimeAfterAsync("short/large");
-        _cluster.Done("get", "short/large", "--at", time, "--raw").Out.Length.ShouldBe(300_000);
         foreach (var key in (string[])["short/j", "short/large"]) await _client.PutAsync(key, "1");
-        Refusal("--prefix", "short/", "--to", time).ShouldContain("has not kept the value that 'short/large' had");
+        _cluster.Done("get", "short/large", "--at", time, "--raw").Out.Length.ShouldBe(300_000);
         await _client.PutAsync("short/j", "2");
 
         Refusal("short/j", "--to", time).ShouldMatch("(?s)'short/j' reaches back only to.*snapshot restore");
@@ -187,7 +187,8 @@ internal sealed class RollbackCommandTests
         Refusal("short/never").ShouldContain("has no record, and no change");
         await _client.DeleteAsync("short/k");
         var skipping = _cluster.Operate("rollback", "--prefix", "short/", "--to", time, "--skip-incomplete");
-        (skipping.ExitCode, skipping.Error.Split("skipped: ").Length).ShouldBe((10, 3), $"{skipping}");
+        (skipping.ExitCode, skipping.Error.Split("skipped: ").Length).ShouldBe((10, 2), $"{skipping}");
+        (await _client.GetAsync("short/large", ReadOptions.Quorum)).Value.Length.ShouldBe(300_000);
         (await _client.GetAsync("short/k", ReadOptions.Quorum)).ValueText.ShouldBe("0");
         (await _client.GetAsync("short/j", ReadOptions.Quorum)).ValueText.ShouldBe("2");
         _cluster.Done("history", "enable", "short/", "--for", "1h").Error.ShouldContain("deletes past values for good");

@@ -151,7 +151,7 @@ internal sealed class SnapshotTests
 
     private static string Import(KvdCluster cluster, byte[] lines)
     {
-        var imported = Kvctl.RunWithInput(cluster.Endpoints, lines, "import", "-", "--json");
+        var imported = Kvctl.RunWithInput(cluster.Endpoints, lines, "import", "-", "--json", "--yes");
         imported.ExitCode.ShouldBe(0, imported.ToString());
         return imported.Last.GetProperty("written").GetString()!;
     }

@@ -29,7 +29,7 @@ internal sealed class PageEditTests : PageFixture
     [Test]
     public async Task Clear_text_replaces_an_encrypted_value_only_at_the_second_save()
     {
-        await PutAsync(Daemon.Ctl.AgeFileTests.Armor);
+        await PutAsync(Daemon.Ctl.Data.AgeFileTests.Armor);
         await using var tab = await OpenKeyAsync();
         await tab.EditAsync("clear");
         await tab.ClickAsync("#save");

@@ -19,15 +19,15 @@ internal static class FormerSaver
     public static Doubt? DoubtOf(ClusterHealth cluster, string directory, SnapshotHead head, long pointMs, long askedMs)
     {
         var gap = TimeSpan.FromMilliseconds(askedMs - pointMs);
-        if (head.ClusterId != cluster.Topology.ClusterId) return null;
         var ownMs = SnapshotDirectory.Chains(directory).Select(chain => chain.LastInOrder.TimeMs).ToHashSet();
+        var live = cluster.Members.Where(_ => head.ClusterId == cluster.Topology.ClusterId)
+            .Select(member => new LaterBackup((long)(member.Status?.Backup.TimeMs ?? 0), member.Member.Name));
         List<string> others =
         [
-            .. from member in cluster.Members
-               let newestMs = (long)(member.Status?.Backup.TimeMs ?? 0)
-               where newestMs > pointMs && !ownMs.Contains(newestMs)
-               where newestMs <= askedMs || gap > s_usualGap
-               select member.Member.Name,
+            .. live.Append(LaterBackup.Read(directory, head.ClusterId)).OfType<LaterBackup>()
+                .Where(later => later.TimeMs > pointMs && !ownMs.Contains(later.TimeMs))
+                .Where(later => later.TimeMs <= askedMs || gap > s_usualGap)
+                .Select(later => later.Member).Distinct(),
         ];
         return others.Count == 0 ? null : new Doubt(
             $"the restore point in '{directory}' is {SpokenDuration.Of(gap)} before that time, "

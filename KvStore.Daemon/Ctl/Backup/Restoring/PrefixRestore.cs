@@ -49,7 +49,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         var deletions = plan.End(prunes: overwrites);
         var changed = plan.Keys.Select(key => key.ToArray());
         if (KeyPrefix.NeighbourOf(prefix, changed, "restore that key, too") is { } doubt)
-            Doubt.Refuse(doubt with { Remedy = $"{doubt.Remedy}, use --key for one key" }, context);
+            Doubt.Collect(doubt with { Remedy = $"{doubt.Remedy}, use --key for one key" }, context);
 
         var manual = context.WritingAs(WriteOrigin.Manual("restore"));
         var history = await HistoryCost.AskAsync(client, prefix, manual);
@@ -57,7 +57,8 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
             ? UndoOffer.ForLoad(context, client.KnownTopology!, history)
             : new UndoOffer(manual, client.KnownTopology!, prefix, history, [.. plan.Writes]);
         var run = new PlanRun(client, plan, prefix, context) { IsPlan = shown is not null, NeedsNoUndo = IsOneKey };
-        await run.ConfirmAsync(Undo, isListed: false);
+        run.CheckLoss(Undo);
+        await run.ConfirmAsync(isListed: false);
         if (!run.IsPlan) await WriteAsync(plan, deletions, Undo);
         var written = run.IsPlan ? 0 : plan.Counts.Written;
         var changes = new PlanDocument(run.IsPlan, plan.Counts, run.IsPlan ? plan.Changes : [])
@@ -67,7 +68,7 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         };
         var result = new PrefixRestoreDocument(prefix, saved, changes, snapshot.End);
         context.Print(result.Json(), result.Text() + Undo.TextAfter(written));
-        return run.End(Undo);
+        return run.End();
     }
 
     /// <summary>Returns the number of saved records.</summary>

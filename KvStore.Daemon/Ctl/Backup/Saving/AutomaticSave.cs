@@ -76,6 +76,8 @@ internal sealed class AutomaticSave(string directory, int keep, CtlContext conte
         {
             if (SaverChoice.IsFresh(report) && report.Problem.Length == 0)
                 Report(chains.Expire((long)report.TimeMs - (keep * DayMs)), $"because {saver.Name} has newer ones");
+            if (chains.OfCluster() is [.., var own] && (long)report.TimeMs > own.LastInOrder.TimeMs)
+                new LaterBackup((long)report.TimeMs, saver.Name).Write(directory, cluster.Topology.ClusterId);
             return false;
         }
 

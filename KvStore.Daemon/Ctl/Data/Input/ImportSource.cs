@@ -63,12 +63,12 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
 
     public ImportRecords Records(Func<ulong> nowMs) => new(stated, prefix, nowMs);
 
-    /// <summary>Reads all that the import will write, and then refuses a doubtful input.</summary>
+    /// <summary>Reads all that the import will write, and collects the doubts about it.</summary>
     /// <param name="records">New for each reading.</param>
     public IAsyncEnumerable<WriteOperation> ReadAsync(ImportRecords records) =>
         Settings?.Puts.ToAsyncEnumerable() ?? ReadRecordsAsync(records);
 
-    /// <summary>Refuses a faulty or doubtful input, unless it has been read through already.</summary>
+    /// <summary>Looks for faults and doubts, unless the input has been read through already.</summary>
     public async Task CheckAsync(ImportRecords records)
     {
         if (_isChecked || Settings is not null || context.Settings.Insists) return;
@@ -80,7 +80,7 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
         {
             using var head = new MemoryStream(Encoding.UTF8.GetBytes(_head));
             await PutsAsync(records.ReaderOf(head), records, _ => { }).LongCountAsync();
-            Doubt.Refuse(records.EncodingDoubt, context);
+            Doubt.Collect(records.EncodingDoubt, context);
         }
     }
 
@@ -116,10 +116,10 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
     {
         (_hasSettings, HasVariables) = (true, format is ImportFormat.Env or ImportFormat.Dotenv);
         Settings = SettingsFile.Parse(await SettingsFile.TextAsync(Stream, context.Interrupted), format, prefix);
-        Doubt.Refuse(Settings.Doubt, context);
-        foreach (var put in Settings.Puts) Doubt.Refuse(ImportDoubts.OfKey(prefix, put.Key.Span), context);
+        Doubt.Collect(Settings.Doubt, context);
+        foreach (var put in Settings.Puts) Doubt.Collect(ImportDoubts.OfKey(prefix, put.Key.Span), context);
         if (Settings.Puts.Count > 0 && Settings.Puts.All(put => ImportDoubts.HasTwice(prefix, put.Key.Span)))
-            Doubt.Refuse(ImportDoubts.Doubled(prefix), context);
+            Doubt.Collect(ImportDoubts.Doubled(prefix), context);
     }
 
     private async IAsyncEnumerable<WriteOperation> ReadRecordsAsync(ImportRecords records)
@@ -143,8 +143,8 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
         if (fault is not null && (records.Count == 0 || (context.Settings.Insists && !CanWritePart)))
             throw Refusal(fault);
         if (fault is null && reader.Position < Offset) throw BeyondEnd(reader);
-        Doubt.Refuse(fault is null ? DoubtOf(reader, records) : ImportDoubts.Broken(fault), context);
-        if (isDoubled == true) Doubt.Refuse(ImportDoubts.Doubled(prefix), context);
+        Doubt.Collect(fault is null ? DoubtOf(reader, records) : ImportDoubts.Broken(fault), context);
+        if (isDoubled == true) Doubt.Collect(ImportDoubts.Doubled(prefix), context);
         _isChecked = true;
     }
 
@@ -169,7 +169,7 @@ internal sealed class ImportSource(ImportFormat? stated, byte[] prefix, CtlConte
             }
 
             if (put is not { } found) continue;
-            Doubt.Refuse(ImportDoubts.OfKey(prefix, found.Key.Span), context);
+            Doubt.Collect(ImportDoubts.OfKey(prefix, found.Key.Span), context);
             yield return found;
         }
     }

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Ctl.Framework.Input;
-using KvStore.Daemon.Input;
+using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -12,13 +12,15 @@ internal static class EncryptedKey
     /// <summary>Ciphertext shows in its first bytes, and the search in a large value would take seconds.</summary>
     private const int HeadBytes = 16 << 10;
 
-    /// <summary>Each of the records that are read together may have 16 MiB.</summary>
+    /// <summary>A larger value is not read: over a slow link, that would make the write miss its deadline.</summary>
+    private const int LargestBytes = 1 << 20;
+
     private const int AtOnce = 32;
 
     /// <summary>A fast write needs no primary, so it must not wait for one, however long its timeout is.</summary>
     private static readonly TimeSpan s_fastTimeout = TimeSpan.FromMilliseconds(100);
 
-    /// <exception cref="UsageException">One of the writes would replace ciphertext by clear text.</exception>
+    /// <summary>Collects a doubt if one of the writes would replace ciphertext by clear text.</summary>
     public static async Task CheckAsync(
         KvClient client, IEnumerable<WriteOperation> writes, WriteMode mode, CtlContext context)
     {
@@ -31,12 +33,16 @@ internal static class EncryptedKey
             {
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
                 limit.CancelAfter(mode == WriteMode.Fast ? s_fastTimeout : context.Settings.Timeout / 4);
-                var keys = Array.ConvertAll(some, put => put.Key);
+                var sizes = await KeyWrite.ReadSizesAsync(
+                    some.Select(put => put.Key), ReadConsistency.Local, client, limit.Token);
+                var small = some.Where((_, at) => sizes[at] is > 0 and <= LargestBytes).ToArray();
+                if (small is []) continue;
+                var keys = Array.ConvertAll(small, put => put.Key);
                 var stored = await client.GetManyAsync(keys, new ReadOptions(ReadConsistency.Local), limit.Token);
-                foreach (var (put, old) in some.Zip(stored))
+                foreach (var (put, old) in small.Zip(stored))
                 {
                     if (IsCiphertext(old.Value.Span) && !IsCiphertext(put.Value.Span))
-                        Doubt.Refuse(DisclosureOf(put.Key), context);
+                        Doubt.Collect(DisclosureOf(put.Key), context);
                 }
             }
         }

@@ -165,8 +165,8 @@ internal sealed class GlobalOptions
         /// <summary>Whether --yes was given, which overrules each <see cref="Doubt"/>.</summary>
         public bool Insists { get; init; }
 
-        /// <summary>The kinds of doubts that --yes has overruled so far. Each is reported once.</summary>
-        public HashSet<string> Overruled { get; } = [];
+        /// <summary>The doubts that this invocation has found so far.</summary>
+        public List<Doubt> Doubts { get; } = [];
 
         public required bool NoColor { get; init; }
 

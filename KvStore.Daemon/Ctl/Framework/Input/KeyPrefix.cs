@@ -101,14 +101,14 @@ internal static class KeyPrefix
             ? new Doubt($"the prefix '{KeyText.Display(prefix)}' has an empty part", "Check its variables", AsItIs)
             : null;
 
-    /// <exception cref="UsageException">The prefix covers a neighbour, or a slip makes it miss all keys.</exception>
+    /// <summary>Collects a doubt if the prefix covers a neighbour, or if a slip makes it miss all keys.</summary>
     private static async Task CheckAsync(
         KvClient client, byte[] prefix, string insistence, Doubt? slip, CtlContext context)
     {
         if (context.Settings.Insists) return;
-        Doubt.Refuse(NeighbourOf(prefix, await SampleAsync(client, prefix, context), insistence), context);
+        Doubt.Collect(NeighbourOf(prefix, await SampleAsync(client, prefix, context), insistence), context);
         slip ??= EmptyPartOf(prefix);
-        if (slip is not null && await FirstKeyAsync(client, prefix, [], context) is null) Doubt.Refuse(slip, context);
+        if (slip is not null && await FirstKeyAsync(client, prefix, [], context) is null) Doubt.Collect(slip, context);
     }
 
     private static Doubt? ListOf(ReadOnlySpan<byte> prefix) => prefix.ContainsAny(",;"u8) || prefix.IndexOf("/ "u8) >= 0

@@ -18,28 +18,31 @@ internal readonly record struct KeyWrite(ReadOnlyMemory<byte> Key, int NewBytes,
     public static async Task<List<KeyWrite>> MeasureAsync(
         IEnumerable<KeyWrite> writes, WriteMode mode, KvClient client, CtlContext context)
     {
-        var consistency = ConsistencyOf(mode);
         var measured = new List<KeyWrite>();
         foreach (var some in writes.Chunk(Limits.GetKeys))
         {
-            var keys = Array.ConvertAll(some, write => new GetKey(write.Key, default));
-            var reads = await context.Retry.RunAsync(_ => ReadAsync(keys), context.Interrupted);
-            measured.AddRange(some.Zip(reads, (write, read) => write with
-            {
-                OldBytes = read is { Found: true, Lease: 0 } ? (int)read.OmittedBytes + read.Value.Length : null,
-            }));
+            var sizes = await context.Retry.RunAsync(
+                _ => ReadSizesAsync(some.Select(write => write.Key), ConsistencyOf(mode), client, context.Interrupted),
+                context.Interrupted);
+            measured.AddRange(some.Zip(sizes, (write, size) => write with { OldBytes = size }));
         }
 
         return measured;
+    }
 
-        async Task<ReadResult[]> ReadAsync(GetKey[] keys)
+    /// <summary>Returns <see cref="OldBytes"/> for the keys of one request.</summary>
+    public static async Task<int?[]> ReadSizesAsync(
+        IEnumerable<ReadOnlyMemory<byte>> keys, ReadConsistency consistency, KvClient client, CancellationToken cancel)
+    {
+        GetKey[] asked = [.. keys.Select(key => new GetKey(key))];
+        var request = new OtherRequest(
+            FrameType.Get, body => GetRequest.Encode(body, consistency, asked, sizesOnly: true), isRepeatable: true);
+        var reads = await client.AskAsync(Target.AnyNode, request, GetReply.Decode, default, cancel);
+        return Array.ConvertAll(reads, read => read switch
         {
-            var request = new OtherRequest(
-                FrameType.Get, body => GetRequest.Encode(body, consistency, keys, sizesOnly: true), isRepeatable: true);
-            var reads = await client.AskAsync(Target.AnyNode, request, GetReply.Decode, default, context.Interrupted);
-            foreach (var read in reads)
-                if (read.Error != KvError.None) throw read.Failure;
-            return reads;
-        }
+            { Error: not KvError.None } => throw read.Failure,
+            { Found: true, Lease: 0 } => (int)read.OmittedBytes + read.Value.Length,
+            _ => (int?)null,
+        });
     }
 }

@@ -40,8 +40,10 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     public async Task<int> RunAsync(List<WriteOperation> writes)
     {
         var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: context.Interrupted);
-        var cost = writes.Count > 0 ? await HistoryCost.AskAsync(client, prefix, context) : HistoryCost.None;
+        var cost = writes is [var first, ..] ? await HistoryCost.AskAsync(client, prefix, context, anyKey: first.Key)
+            : HistoryCost.None;
         var undo = new UndoOffer(context, topology, prefix, cost, [.. plan.Writes]);
+        CheckLoss(undo);
         var writer = WriterOf(writes);
         var goesOn = Undone is not null && !writer.IsAtomic;
 
@@ -50,7 +52,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         Show(writer.IsAtomic, output);
         try
         {
-            await ConfirmAsync(undo, isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
+            await ConfirmAsync(isListed: output.Streams.OutIsTerminal && !output.Settings.Json);
             if (writes.RemoveAll(write => plan.WithdrawIfExpired(write, BulkWriter.NowMs(client))) > 0) writer = WriterOf(writes);
             if (!IsPlan && writes.Count > 0)
             {
@@ -75,20 +77,27 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var result = PlanDocument.Of(plan, IsPlan) with { ChangeId = undo.IdAfter(written) };
         if (Sequel is null) output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
         else if (!output.Settings.Json) output.Print(result.CountsText);
-        var status = End(undo);
+        var status = End();
         return Sequel is null ? status : await Sequel(new PlanOutcome(result, writer.Applied, undo.TextAfter(written)));
 
         ConditionalBatches WriterOf(List<WriteOperation> planned) =>
             new(planned, topology.PartitionCount, write => cost.Of(write.Key, plan.OldBytesOf(write.Key.Span)));
     }
 
-    /// <summary>Names the skipped keys, refuses a loss that no undo can revert, and asks about deletions.</summary>
+    /// <summary>Doubts a loss that no undo can revert. A plan is shown first, and is refused at its end.</summary>
+    /// <exception cref="UsageException">There is this doubt, or an earlier one.</exception>
+    public void CheckLoss(UndoOffer undo)
+    {
+        if (!NeedsNoUndo) Doubt.Collect(undo.Loss, context);
+        if (!IsPlan) Doubt.Refuse(null, context);
+    }
+
+    /// <summary>Names the skipped keys, and asks about deletions.</summary>
     /// <param name="isListed">Whether the user sees the list of changes already.</param>
-    /// <exception cref="UsageException">It refuses, or the answer is not yes.</exception>
-    public async Task ConfirmAsync(UndoOffer undo, bool isListed)
+    /// <exception cref="UsageException">The answer is not yes.</exception>
+    public async Task ConfirmAsync(bool isListed)
     {
         TellSkipped();
-        if (!IsPlan && !NeedsNoUndo) Doubt.Refuse(undo.Loss, context);
         var (added, replaced, deleted, _, _) = plan.Counts;
         if (IsPlan || (Asks && deleted > 0 && Confirmation.CanAsk(context)))
         {
@@ -109,11 +118,9 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
     }
 
     /// <summary>Returns the exit status after all writes.</summary>
-    /// <exception cref="UsageException">It has only shown the plan, and would refuse to write it.</exception>
-    public int End(UndoOffer undo)
+    public int End()
     {
         TellSkipped();
-        if (IsPlan && !NeedsNoUndo) Doubt.Refuse(undo.Loss, context);
         if (plan.Counts.Skipped == 0) return ExitCode.Done;
         var more = plan.Counts.Skipped > NamedKeys ? "; --json lists more" : "";
         context.Say($"kvctl: keys that do not get their wanted state: {HumanText.Count(plan.Counts.Skipped)}{more}");
