@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Backup;
 internal sealed record LaterBackup(long TimeMs, string Member)
 {
     /// <summary>Returns null if there is no such note.</summary>
-    public static LaterBackup? Read(string directory, ulong clusterId) =>
+    public static LaterBackup? Read(string directory, UInt128 clusterId) =>
         PathOf(directory, clusterId) is var path && File.Exists(path)
         && File.ReadLines(path).FirstOrDefault()?.Split(' ') is [var time, var member]
         && long.TryParse(time, CultureInfo.InvariantCulture, out var timeMs)
@@ -19,9 +19,9 @@ internal sealed record LaterBackup(long TimeMs, string Member)
             : null;
 
     /// <exception cref="IOException">The disk refuses it.</exception>
-    public void Write(string directory, ulong clusterId) =>
+    public void Write(string directory, UInt128 clusterId) =>
         SaverMark.Overwrite(PathOf(directory, clusterId), Encoding.UTF8.GetBytes($"{TimeMs} {Member}\n"));
 
-    private static string PathOf(string directory, ulong clusterId) =>
-        Path.Combine(directory, $"{SaverMark.FileName}.{clusterId:x16}");
+    private static string PathOf(string directory, UInt128 clusterId) =>
+        Path.Combine(directory, $"{SaverMark.FileName}.{clusterId:x32}");
 }

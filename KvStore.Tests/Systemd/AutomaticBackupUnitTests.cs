@@ -40,6 +40,25 @@ internal sealed class AutomaticBackupUnitTests
     }
 
     [Test]
+    public void A_former_saver_knows_of_later_backups_on_a_host_that_is_off()
+    {
+        using var cluster = new SystemdCluster();
+        cluster.Form();
+        var former = UndoDeletion(cluster, "a saver that hands over");
+        var next = cluster.Hosts.First(host => host != former);
+        next.Run("install -d -o kvd /srv/remote");
+        next.Install("/etc/default/kvd-snapshot", "REMOTE=:local:/srv/remote\n");
+        Eventually.Holds(() => next.Try(RunNow).ExitCode == 0 && HasChain(next));
+        Eventually.Holds(
+            () => former.Try($"{RunNow}; cat {Backups}/.auto.*").Out.Contains(next.Name, StringComparison.Ordinal));
+
+        cluster.CutPower(next);
+        var restore = former.Try($"kvctl snapshot restore {Backups} --at latest --prefix orders/ --overwrite");
+        restore.ExitCode.ShouldBe(2, $"{restore}");
+        restore.Error.ShouldContain($"later ones are on {next.Name}");
+    }
+
+    [Test]
     public void Backups_give_way_on_a_nearly_full_disk()
     {
         using var cluster = new SystemdCluster();

@@ -107,7 +107,10 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     {
         var body = answer.Body;
         _host.CountFrameSent();
-        if (answer.Type == FrameType.Error) _host.Activity.OnError(Login.Principal?.Author, answer.Error.Code);
+
+        // A client may leave while it waits for changes. That ends its request, but is no failure.
+        if (answer.Type == FrameType.Error && IsOpen)
+            _host.Activity.OnError(Login.Principal?.Author, answer.Error.Code);
 
         // The reply to a write is sent in any case: it is small, and must not become a refusal.
         var fits = _unread.TrySet(_connection.PendingBytes + body.Length);

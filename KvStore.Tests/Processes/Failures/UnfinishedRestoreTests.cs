@@ -78,12 +78,15 @@ internal sealed class UnfinishedRestoreTests
     }
 
     [Test]
-    public async Task The_kvctl_of_the_last_release_finishes_a_restore()
+    public async Task The_kvctl_of_the_last_release_learns_how_to_finish_a_restore()
     {
         var released = new ReleaseBuild();
         await InterruptAsync();
-        var run = released.Kvctl(_cluster.Nodes[0].LocalSocket, "snapshot", "restore", Snapshot, "--merge");
-        run.ExitCode.ShouldBe(0, $"{run}");
+        var run = released.Kvctl(
+            _cluster.Nodes[0].LocalSocket, "snapshot", "restore", Snapshot, "--merge", "--timeout", "2s");
+        run.ExitCode.ShouldNotBe(0);
+        run.Error.ShouldContain("with the kvctl of this release");
+        _cluster.Done("snapshot", "restore", Snapshot, "--merge", "--tokens");
         _cluster.OutputOf("get", "a/2").ShouldBe("v");
     }
 

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Hosting;
 using KvStore.Protocol.Client;
 using KvStore.Tests.Daemon.Ctl;
@@ -46,7 +47,7 @@ internal sealed class RefusedTokenTests
     {
         using var open = new ApiClient($"http://127.0.0.1:{node.HttpPort}");
         foreach (var path in (string[])[StatusPage.DataPath, "/metrics", "/clusterz", "/readyz"])
-            (await open.SendAsync($"GET {path}")).Text.ShouldNotMatch(@"\b(shop|watcher)\b");
+            Regex.Match((await open.SendAsync($"GET {path}")).Text, @".{0,99}\b(shop|watcher)\b").Value.ShouldBeEmpty();
         (await node.MetricAsync("kvd_token_requests_total{token=\"(other)\"}")).ShouldBePositive();
         (await node.MetricAsync("kvd_credential_expiry_timestamp_seconds")).ShouldBePositive();
     }

@@ -36,7 +36,7 @@ internal sealed class TokenRightsTests
 
     /// <param name="rights">For the folders a, b and c: w writes, c reads and checks, r only reads.</param>
     [TestCase("same", "--role write", "wc-")]
-    [TestCase("swapped", "--prefix {etcd}b/ --read-prefix {etcd}c/", "-wc")]
+    [TestCase("exchanged", "--prefix {etcd}b/ --read-prefix {etcd}c/", "-wc")]
     [TestCase("nested", "--read-prefix {etcd}", "wcc")]
     [TestCase("outside", "--prefix other/", "-c-")]
     [TestCase("writer", "--no-read-prefix", "w--")]

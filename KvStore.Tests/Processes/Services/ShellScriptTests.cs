@@ -12,6 +12,7 @@ internal sealed class ShellScriptTests : ServiceFixture
     [TestCase("kvctl snapshot save - 2>&1 > $f", 0, "standard output: complete")]
     [TestCase("kvctl snapshot save - 2>&1 >> $f", 0, "standard output: complete")]
     [TestCase("date > $f; kvctl snapshot save - 2>&1 > $f", 0, "standard output: complete")]
+    [TestCase("script -qec \"kvctl snapshot save - >> $f\" /dev/null", 0, "standard output: complete")]
     [TestCase("date > $f; kvctl snapshot save - 2>&1 >> $f", 2, "has other bytes already")]
     [TestCase("{ date; kvctl snapshot save -; } > $f 2>&1; s=$?; cat $f; exit $s", 2, "has other bytes already")]
     [TestCase("kvctl snapshot save /dev/stdout 2>&1", 1, "or - for standard output")]

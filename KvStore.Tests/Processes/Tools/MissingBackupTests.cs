@@ -1,4 +1,5 @@
 using KvStore.Daemon.Config;
+using KvStore.Tests.Releases;
 using NUnit.Framework;
 using Shouldly;
 
@@ -23,5 +24,11 @@ internal sealed class MissingBackupTests
         Eventually.Holds(() => cluster.Operate("snapshot", "auto", directory), run => run.ExitCode == 0);
         Eventually.Holds(() => cluster.Operate("check"), check => check.ExitCode == 0);
         cluster.Done("snapshot", "export", directory).Out.ShouldContain("paid");
+
+        // A host that saves the newest backups has no doubt about them.
+        cluster.Done("delete", "order");
+        UnattendedTerminal.Run($"'{KvdBinary.Ctl}' --endpoints '{cluster.Nodes[0].LocalSocket}' "
+            + $"snapshot restore '{directory}' --at latest --key order --merge");
+        cluster.OutputOf("get", "order", "--quorum").ShouldBe("paid");
     }
 }

@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -7,7 +9,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Framework.Input;
 
 /// <summary>Finds the mistakes that make a prefix cover other keys than the user meant.</summary>
-internal static class KeyPrefix
+internal static partial class KeyPrefix
 {
     private const string AsItIs = "use the prefix as it is";
 
@@ -50,7 +52,8 @@ internal static class KeyPrefix
             $"End it with a separator, as in '{text}/'", insistence);
 
         // These three separate the parts of DB_HOST, but shop-eu/a has the name shop-eu. A hash tag ends at its brace.
-        bool Continues(byte next) => IsInName(next) || (isNested && prefix[^1] != '}' && "-_."u8.Contains(next));
+        bool Continues(byte next) => IsInName(next) || (isNested && prefix[^1] != '}'
+            && (next is (byte)'_' or (byte)'.' || (next == '-' && !EndsWithYearOrMonth(prefix))));
     }
 
     /// <summary>Returns the first key for each byte that follows the prefix, which shows any neighbour.</summary>
@@ -114,6 +117,12 @@ internal static class KeyPrefix
     private static Doubt? ListOf(ReadOnlySpan<byte> prefix) => prefix.ContainsAny(",;"u8) || prefix.IndexOf("/ "u8) >= 0
         ? new Doubt($"'{KeyText.Display(prefix)}' is one prefix, and no list", "For several, repeat the option", AsItIs)
         : null;
+
+    /// <summary>log/2026-01-05 lies within log/2026-01, and is no neighbour of it.</summary>
+    private static bool EndsWithYearOrMonth(byte[] prefix) => YearOrMonth().IsMatch(Encoding.Latin1.GetString(prefix));
+
+    [GeneratedRegex(@"(?<![0-9])20[0-9]{2}(-[01][0-9])?\z")]
+    private static partial Regex YearOrMonth();
 
     /// <summary>The keys of the etcd listener follow their hash tag without a separator.</summary>
     private static bool CanHaveNeighbours(byte[] prefix) =>

@@ -61,6 +61,17 @@ internal sealed class EtcdImportTests
         _etcd.History("k/*", from: _etcd.Write("k/new")).Changes.ShouldHaveSingleItem();
     }
 
+    [Test]
+    public async Task A_whole_export_passes_on_a_terminal_at_which_nobody_types()
+    {
+        var file = Path.GetTempFileName();
+        await File.WriteAllTextAsync(file, Export.Replace('\'', '"'));
+        _gateway.Answer = "";
+        var run = await _gateway.RunAsync(isTerminal: true, "import", file, "--prefix", "{etcd}");
+        File.Delete(file);
+        (run.Code, StoredText).ShouldBe((ExitCode.Done, Moved), run.Error);
+    }
+
     [TestCase("{" + Header + "}", 5002)]
     [TestCase("{" + Header + ",'kvs':[" + Leased + "]}", 5003)]
     public async Task An_export_without_a_key_to_write_raises_the_revision(string input, long revision)

@@ -37,7 +37,7 @@ internal sealed class ExactValueTests
         {
             await using var node = new ScriptedNode();
             var run = await CtlRun.AnsweringAsync(answer, ["put", .. line.Split(' '), "--endpoints", node.Address], []);
-            (run.Code, run.Error).ShouldBe((ExitCode.Done, ""));
+            (run.Code, run.Error == "").ShouldBe((ExitCode.Done, !line.Contains("--yes")), run.Error);
             (await CtlRun.AtAsync(node, "get", "k", "--raw")).Out.ShouldBe(stored);
         }
     }

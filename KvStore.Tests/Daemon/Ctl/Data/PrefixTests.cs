@@ -75,6 +75,7 @@ internal sealed class PrefixTests
     [TestCase("user/4", "user/42/name", "also covers 'user/42/name'")]
     [TestCase("user:4", "user:4 user:4:name user:4a", "also covers 'user:4a'")]
     [TestCase("shop", "shop-eu/a shop/a", "also covers 'shop-eu/a'")]
+    [TestCase("log/2026-1", "log/2026-1-5 log/2026-10-5", "also covers 'log/2026-1-5'")]
     [TestCase("shop", "shop/a shop_old", "also covers 'shop_old'")]
     [TestCase("{shop}", "{shop}/a {shop}2/a", "also covers '{shop}2/a'")]
     [TestCase("user/*/name", "user/4/name", "takes no wildcards")]
@@ -102,6 +103,7 @@ internal sealed class PrefixTests
     [TestCase("{etcd}", "{etcd}a/b", null)]
     [TestCase("glob/*/", "glob/*/a.txt", "")]
     [TestCase("a//", "a//b", null)]
+    [TestCase("log/2026-01", "log/2026-01-05", null)]
     public async Task A_prefix_without_a_neighbour_is_deleted_without_a_word(string prefix, string keys, string? answer)
     {
         await using var node = await FilledAsync([.. keys.Split(' '), "user/5"]);

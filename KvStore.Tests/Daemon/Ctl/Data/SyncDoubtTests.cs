@@ -152,6 +152,17 @@ internal sealed class SyncDoubtTests
         (await RunAsync("sync DIR/env P --check --exclude DEBUG", isTerminal: true)).Code.ShouldBe(ExitCode.Done);
     }
 
+    [TestCase("DEBUG=0", "", true)]
+    [TestCase("PORT=80", " --exclude DEBUG", true)]
+    [TestCase("PORT=80", " --prune", false)]
+    public async Task A_wait_passes_if_no_extra_key_remains(string line, string options, bool isTerminal)
+    {
+        await RunAsync("put PDEBUG 1");
+        Sh($"echo {line} > env");
+        var run = await RunAsync($"sync DIR/env P --wait 1m --min 0{options}", isTerminal);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+    }
+
     [Test]
     public async Task A_copy_to_a_prefix_with_an_empty_part_is_refused()
     {

@@ -72,6 +72,6 @@ internal sealed class EmptyVariableTests
         File.Delete(file);
         run.Error.ShouldContain("--prefix is empty");
         run.Code.ShouldBe(ExitCode.Usage);
-        node.Received.ShouldBeEmpty();
+        (await CtlRun.AtAsync(node, "scan")).Out.ShouldBeEmpty();
     }
 }

@@ -44,6 +44,20 @@ internal sealed class LossTests
         }
     }
 
+    [TestCase("delete --prefix sho", "also covers 'shop/")]
+    [TestCase("import DIR/env --format env --prefix shop//", "has an empty part")]
+    [TestCase("sync DIR/env shop//", "has an empty part")]
+    [TestCase("copy source/ shop// --overwrite", "has an empty part")]
+    [TestCase("snapshot restore DIR/snapshot --prefix sho --overwrite", "also covers 'shop/")]
+    public async Task A_refusal_names_each_doubt_that_insisting_would_overrule(string line, string other)
+    {
+        await using var scene = SceneOf("no policy");
+        foreach (var key in (string[])["shop/a", "shop//a"]) scene.Put(key, "old");
+        var run = await RunAsync(scene, line);
+        (run.Code, run.Out, scene.ValueOf("shop/a"), scene.ValueOf("shop//a")).ShouldBe((2, "", "old", "old"));
+        run.Error.ShouldMatch($"{other}.*add --yes to .*\n.*has no undo.*Nothing was changed");
+    }
+
     [Test]
     public async Task A_plan_lists_the_changes_and_then_says_that_they_would_be_refused()
     {
