@@ -18,7 +18,8 @@ for file in usr/bin/{kvd,kvctl}; do
   [[ $(readelf -d "$file") =~ Flags:.*\ PIE ]] || fail "$file is not position-independent"
 done
 [[ $(readelf -h usr/bin/kvctl | grep Machine:) == "$(readelf -h usr/bin/kvd | grep Machine:)" ]] || fail "kvctl and kvd are for different architectures"
-for file in usr/lib/systemd/system/kvd{.service,-snapshot-copy.service,-snapshot{,-incremental,-auto}.{service,timer}} etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json,clients/kvd.{py,mjs,d.mts}} \
+for file in usr/lib/systemd/system/kvd{.service,-snapshot-copy.service,-snapshot{,-incremental,-auto}.{service,timer}} \
+  etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json,clients/kvd.{py,mjs,d.mts}} \
   usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
   usr/share/doc/kvd/examples/{{backup,billing,shop,upstreams,web}.service,backup.timer,upstreams,compose.yaml} \
   usr/share/man/man1/kvctl.1.gz usr/share/man/man8/kvd.8.gz usr/share/bash-completion/completions/kvctl \

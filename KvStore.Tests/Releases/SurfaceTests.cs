@@ -40,7 +40,8 @@ internal sealed class SurfaceTests
     public void The_fields_of_storage_inspect_stay()
     {
         using var release = new Release(Release.Compatible.First());
-        Lost("storage", [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")])
+        Lost("storage",
+            [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")])
             .ShouldBeEmpty();
     }
 

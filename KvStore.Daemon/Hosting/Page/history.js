@@ -101,7 +101,8 @@ const rowOf = (record, { changes, largest }, index) => {
   const row = make('details', {}, make(
     'summary', {},
     make('span', { class: 'when' }, moment(change.time)),
-    make('span', { class: 'what' }, ...visibleText(`${what} ${change.by}${change.message ? ` (${change.message})` : ''}`),
+    make('span', { class: 'what' },
+      ...visibleText(`${what} ${change.by}${change.message ? ` (${change.message})` : ''}`),
       expiryTag(change, old)),
     isCurrent ? tag('current')
     : mayReturn(change, largest) ? buttonOf('Restore', record, () => askToRestore(record, change)) : '',
