@@ -44,6 +44,7 @@ public sealed partial class EntryPointTests
         ["ReturnedValues.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
         ["NotifySocket.Open"] = "names a socket, and decodes nothing",
         ["EncryptedKey.CheckAsync"] = "passes a value to AgeFile and ForeignCiphertext",
+        ["LaterBackup.Read"] = "splits a line in two, and gives the first word to long.TryParse",
         ["LockContention.TakeTurn"] = "compares two keys, and decodes nothing",
         ["EtcdHistory.ReadAtAsync"] = "passes a key on, and decodes nothing",
         ["PlannedEtcdHistory.Read"] = "looks a key up, and decodes nothing",

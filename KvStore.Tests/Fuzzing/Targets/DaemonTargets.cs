@@ -161,7 +161,8 @@ internal static class DaemonTargets
 
     private static DecoderTarget SettingsOf(ImportFormat format, string reader, string sample) => Text(
         $"ctl-{ImportRecords.NameOf(format)}", [reader, "SettingsFile"], [sample], text => ReadSettings(text, format),
-        typeof(FormatException)) with { StatedBytes = 4 << 20, BytesPerByte = 2000 };
+        typeof(FormatException)) with
+    { StatedBytes = 4 << 20, BytesPerByte = 2000 };
 
     private static string ReadVariables(string text) =>
         $"{ReadSettings(text, ImportFormat.Dotenv)}\0{ReadSettings(text, ImportFormat.Env)}";

@@ -62,7 +62,7 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
-    public async Task A_whole_export_passes_on_a_terminal_at_which_nobody_types()
+    public async Task A_whole_export_passes_on_an_unattended_terminal()
     {
         var file = Path.GetTempFileName();
         await File.WriteAllTextAsync(file, Export.Replace('\'', '"'));

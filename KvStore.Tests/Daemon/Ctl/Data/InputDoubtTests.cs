@@ -112,11 +112,13 @@ internal sealed class InputDoubtTests
     public async Task A_late_fault_is_found_before_the_first_write(string text, string cause)
     {
         foreach (var line in (string[])["import -", "import @a", "import @a --plan"])
-        foreach (var isManual in (bool[])[true, false])
         {
-            var run = await RunAsync(line, text, isManual: isManual);
-            (run.Code, HasWritten).ShouldBe((ExitCode.Usage, false), run.Error);
-            run.Error.ShouldContain(cause);
+            foreach (var isManual in (bool[])[true, false])
+            {
+                var run = await RunAsync(line, text, isManual: isManual);
+                (run.Code, HasWritten).ShouldBe((ExitCode.Usage, false), run.Error);
+                run.Error.ShouldContain(cause);
+            }
         }
     }
 

@@ -157,10 +157,14 @@ internal sealed class SyncDoubtTests
     [TestCase("PORT=80", " --prune", false)]
     public async Task A_wait_passes_if_no_extra_key_remains(string line, string options, bool isTerminal)
     {
+        await RunAsync("history enable P");
         await RunAsync("put PDEBUG 1");
         Sh($"echo {line} > env");
-        var run = await RunAsync($"sync DIR/env P --wait 1m --min 0{options}", isTerminal);
-        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        var run = await RunAsync($"sync DIR/env P --wait 1s{options}", isTerminal);
+
+        // The change is written, but no service is there to confirm it.
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        (await RunAsync($"sync DIR/env P --check{options}")).Code.ShouldBe(ExitCode.Done);
     }
 
     [Test]

@@ -30,7 +30,8 @@ internal sealed class LargeUndoTests
 
         scene.Restart(aheadMs: 0, reboots: false);
         (await scene.RunAsync("history", "show", "shop/a")).Out.ShouldContain("(293.0 KiB)");
-        (await scene.RunAsync("get", "shop/a", "--at", revision, "--raw")).Out.Equals(Large('a')).ShouldBeTrue();
+        (await scene.RunAsync("get", "shop/a", "--at", revision, "--raw")).Out
+            .Equals(Large('a'), StringComparison.Ordinal).ShouldBeTrue();
         foreach (var letter in "cba")
         {
             var run = await scene.RunAsync("undo", ids.Pop());
