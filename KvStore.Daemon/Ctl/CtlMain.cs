@@ -129,8 +129,11 @@ internal static class CtlMain
     {
         try
         {
-            // A plan ends as its command would.
             var code = await command.RunAsync(parse, context);
+            if (context.Settings.Doubts is []) return code;
+
+            // A plan is shown, and then ends as its command would.
+            context.ToTheEnd().Flush();
             Doubt.Refuse(null, context);
             return code;
         }

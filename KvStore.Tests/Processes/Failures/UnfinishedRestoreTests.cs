@@ -40,7 +40,7 @@ internal sealed class UnfinishedRestoreTests
         string[] lines =
         [
             "get a/1", "get a/1 --nearest", "scan a/", "export a/", "put a/2 other", "history show a/1",
-            $"exec --env a/ -- touch {ran}", $"run-once job --every 1h --wait 1s -- touch {ran}",
+            $"exec --env a/ --wait 1s -- touch {ran}", $"run-once job --every 1h --wait 1s -- touch {ran}",
         ];
         foreach (var line in lines)
         {

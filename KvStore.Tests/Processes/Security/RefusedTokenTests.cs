@@ -34,10 +34,10 @@ internal sealed class RefusedTokenTests
             cluster.Operate(words).Out.ShouldMatch(@"token\s+shop\s+were\s+refused");
         cluster.Operate("check").Out.ShouldNotContain("shop");
         Eventually.Holds(() => node.Log.Contains("its token shop was revoked", StringComparison.Ordinal));
-        using var api = cluster.Client(0, cluster.Secret("watcher", "--role", "monitor", "--expires", "30d"));
+        using var api = cluster.Client(0, cluster.Secret("lookout", "--role", "monitor", "--expires", "30d"));
         (await api.SendAsync($"GET {StatusPage.DataPath}")).Text.ShouldContain("The token shop was revoked");
         await Eventually.HoldsAsync(async () =>
-            (await api.SendAsync("GET /metrics")).Text.Contains("name=\"watcher\"", StringComparison.Ordinal));
+            (await api.SendAsync("GET /metrics")).Text.Contains("name=\"lookout\"", StringComparison.Ordinal));
         (await api.SendAsync("GET /v1/services")).Expect(200);
         await ShouldNameNoTokenAsync(node);
     }
@@ -47,7 +47,7 @@ internal sealed class RefusedTokenTests
     {
         using var open = new ApiClient($"http://127.0.0.1:{node.HttpPort}");
         foreach (var path in (string[])[StatusPage.DataPath, "/metrics", "/clusterz", "/readyz"])
-            Regex.Match((await open.SendAsync($"GET {path}")).Text, @".{0,99}\b(shop|watcher)\b").Value.ShouldBeEmpty();
+            Regex.Match((await open.SendAsync($"GET {path}")).Text, @".{0,99}\b(shop|lookout)\b").Value.ShouldBeEmpty();
         (await node.MetricAsync("kvd_token_requests_total{token=\"(other)\"}")).ShouldBePositive();
         (await node.MetricAsync("kvd_credential_expiry_timestamp_seconds")).ShouldBePositive();
     }

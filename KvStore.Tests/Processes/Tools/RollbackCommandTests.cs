@@ -191,7 +191,7 @@ internal sealed class RollbackCommandTests
         (await _client.GetAsync("short/large", ReadOptions.Quorum)).Value.Length.ShouldBe(300_000);
         (await _client.GetAsync("short/k", ReadOptions.Quorum)).ValueText.ShouldBe("0");
         (await _client.GetAsync("short/j", ReadOptions.Quorum)).ValueText.ShouldBe("2");
-        _cluster.Done("history", "enable", "short/", "--for", "1h").Error.ShouldContain("deletes past values for good");
+        _cluster.OutputOf("history", "enable", "short/", "--for", "1h").ShouldContain("last 2 changes, for 1h");
 
         string Refusal(params string[] words)
         {
