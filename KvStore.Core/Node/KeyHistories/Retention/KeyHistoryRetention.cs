@@ -98,19 +98,19 @@ internal sealed class KeyHistoryRetention(NodeContext context, KeyHistoryShare s
     /// <summary>Makes the pass also drop the oldest changes of the largest policies.</summary>
     private void Shrink(in ReadView system, HistoryPolicies policies, bool isManual, long targetBytes)
     {
-        var freed = policies.All.Where(policy => isManual || !policy.IsManual)
-            .ToDictionary(policy => policy, _ => new List<(long AtMs, long Bytes)>());
+        var trims = policies.All.Where(policy => isManual || !policy.IsManual)
+            .ToDictionary(policy => policy, policy => _trims![policy.Prefix].Of(isManual));
         byte[] cursor = [];
         do cursor = HeadScan.Step(system, [], cursor, AddParts);
         while (cursor.Length > 0);
 
-        var bytes = HistorySpace.ShareOf(freed.Values.Select(parts => parts.Sum(part => part.Bytes)), targetBytes);
-        foreach (var (policy, parts) in freed) _trims![policy.Prefix].Of(isManual).ShrinkTo(bytes, parts);
+        var bytes = HistorySpace.ShareOf(trims.Values.Select(trim => trim.Bytes), targetBytes);
+        foreach (var trim in trims.Values) trim.ShrinkTo(bytes);
 
         bool AddParts(KeyHistoryHead head)
         {
             if (policies.Find(head.Key) is { } policy && !head.IsOrphanOf(policy) && head.IsManual == isManual)
-                freed[policy].AddRange(head.Parts());
+                trims[policy].Add(head);
             return true;
         }
     }

@@ -119,6 +119,30 @@ internal sealed class LargeUndoTests
 
     [Test]
     [Slow]
+    public async Task A_routine_import_pushes_out_only_its_own_earlier_changes([Values("{s}/", "s/")] string prefix)
+    {
+        const int Limit = 2 << 20;
+        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { HistoryBytes = Limit });
+        await scene.RunAsync("put", $"{prefix}conf/a", "precious");
+        var undo = UndoScene.UndoOf((await scene.RunAsync("delete", "--prefix", $"{prefix}conf/")).Out);
+        var imports = new List<CtlRun>();
+        foreach (var letter in "abcdefghijklmnopqrstuvwxyz0123456789")
+        {
+            scene.Gateway.Piped = string.Concat(
+                Enumerable.Range(0, 40).Select(i => $"K{i}={new string(letter, 10_000 + (5 * i))}\n"));
+            imports.Add(await scene.RunAsync("import", "-", "--format", "env", "--prefix", $"{prefix}feed/"));
+            imports[^1].Code.ShouldBe(0, imports[^1].Error);
+            scene.Wait(500);
+        }
+
+        StoredBytes(scene).ShouldBeLessThan(3 * Limit);
+        (await scene.RunAsync(UndoScene.UndoOf(imports[^1].Out))).Code.ShouldBe(0);
+        (await scene.RunAsync(undo)).Code.ShouldBe(0);
+        scene.ValueOf($"{prefix}conf/a").ShouldBe("precious");
+    }
+
+    [Test]
+    [Slow]
     public async Task One_key_keeps_only_its_newest_ones()
     {
         const int Size = 15 << 20;
