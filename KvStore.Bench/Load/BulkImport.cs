@@ -15,6 +15,7 @@ internal static class BulkImport
     {
         (string program, string[] arguments) = cluster.CommandLine("--timeout", "60s", "import", "--quiet", "-");
         var start = new ProcessStartInfo(program, arguments) { RedirectStandardInput = true, RedirectStandardError = true };
+        start.Environment["KVCTL_MANUAL"] = "false";
         using Process import = Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start");
         Task<string> errors = import.StandardError.ReadToEndAsync(cancellation);
         try

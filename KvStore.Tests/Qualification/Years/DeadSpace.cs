@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
 using KvStore.Tests.Processes;
-using Shouldly;
 
 namespace KvStore.Tests.Qualification.Years;
 
@@ -33,7 +32,7 @@ internal sealed class DeadSpace(Checks checks, KvdCluster cluster, MovedClocks c
     /// <summary>Returns a summary.</summary>
     public async Task<string> FreeAsync()
     {
-        cluster.DoneEventually("delete", "--prefix", "deleted/", "--yes");
+        RunAsProgram("", "delete", "--prefix", "deleted/");
         Import("overwritten", LargeKeys, () => "x");
         var start = clocks.Age;
         await LiveUntilAsync("their space returns within a day", sizes => sizes.Max() <= MaxTableMiB);
@@ -63,8 +62,14 @@ internal sealed class DeadSpace(Checks checks, KvdCluster cluster, MovedClocks c
     {
         var lines = Enumerable.Range(0, count)
             .Select(number => $$"""{"key":"{{prefix}}/{{number}}","value":"{{value()}}"}""");
-        var import = Kvctl.RunWithInput(
-            cluster.Nodes[0].LocalSocket, Encoding.UTF8.GetBytes(string.Join('\n', lines)), "import", "-");
-        import.ExitCode.ShouldBe(0, $"{import}");
+        RunAsProgram(string.Join('\n', lines), "import", "-");
     }
+
+    /// <summary>The history would keep the values that a manual command destroys.</summary>
+    private void RunAsProgram(string input, params string[] words) =>
+        new ProcessRunner(KvdBinary.Ctl, ["--endpoints", cluster.Nodes[0].LocalSocket, .. words])
+        {
+            Input = Encoding.UTF8.GetBytes(input),
+            Variables = { ["KVCTL_MANUAL"] = "false" },
+        }.Output();
 }
