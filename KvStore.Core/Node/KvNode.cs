@@ -388,6 +388,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             Topology = topology,
             Clock = time,
             Hlc = new HybridClock(time, self),
+            Promises = new VotePromises(options, topology, self, time),
             Scheduler = seams.Scheduler,
             ColdReads = new WorkerPool(seams.Scheduler, "cold-reads", threads: 2),
             LargeEntries = new WorkerPool(seams.Scheduler, "large-entries", threads: 1),

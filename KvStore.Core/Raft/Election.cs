@@ -114,6 +114,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     {
         if (state.IsLed) Deny(request, RejectReason.LeaderAlive);
         else if (!log.IsCoveredBy(request.Index, request.LogTerm)) DenyAndCampaign(request, nowMs);
+        else if (options.Promise?.Stands == true) Deny(request, RejectReason.LeaderAlive);
         else if (state.Role == RaftRole.Candidate && state.AfterTermDurable && !HasLongerLog(request)) DenyAtOnce(request);
         else if (request.Term <= state.Term) Deny(request, RejectReason.AlreadyVoted);
         else if (state.Role == RaftRole.PreCandidate) AnswerRival(request);
@@ -153,6 +154,12 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         if (!isFree || !log.IsCoveredBy(request.Index, request.LogTerm))
         {
             Deny(request, isFree ? RejectReason.LogBehind : RejectReason.AlreadyVoted);
+            return;
+        }
+
+        if (state.Vote.IsNone && options.Promise?.TryVote(state.Term, request.Transfer) == false)
+        {
+            Deny(request, RejectReason.LeaderAlive);
             return;
         }
 
@@ -250,6 +257,12 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
 
     private void BecomeCandidate(long nowMs, bool transfer)
     {
+        if (options.Promise?.TryVote(state.Term.Next, transfer) == false)
+        {
+            _timer.PutOff(nowMs);
+            return;
+        }
+
         EnterTerm(state.Term.Next, state.Self);
         state.Role = RaftRole.Candidate;
         BeginRound(nowMs, transfer);

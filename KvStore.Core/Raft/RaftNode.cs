@@ -90,6 +90,9 @@ public sealed class RaftNode
     /// <summary>The replica that leadership is being handed to; None if no transfer is in flight.</summary>
     public ReplicaId TransferTarget => _leadership.TransferTarget;
 
+    /// <summary>Whether this replica leads, and neither has asked nor is about to ask another one to take over.</summary>
+    internal bool KeepsLeading => _state.Leads && TransferTarget.IsNone && !_leadership.IsPromisedAway;
+
     /// <summary>Messages dropped because no correct replica of this group sends them.</summary>
     public long IgnoredMessages { get; private set; }
 
@@ -331,10 +334,7 @@ public sealed class RaftNode
         return kept;
     }
 
-    /// <summary>
-    /// A follower has installed a snapshot at <paramref name="snapshotIndex"/>, and gets entries from there on. If it failed, the leader tries again
-    /// later.
-    /// </summary>
+    /// <summary>A follower has installed a snapshot, and gets entries from there on. If it failed, the leader retries.</summary>
     public void OnSnapshotStatus(ReplicaId to, LogIndex snapshotIndex, bool ok, long nowMs) =>
         _leadership.OnSnapshotStatus(to, snapshotIndex, ok, nowMs);
 

@@ -65,4 +65,7 @@ public sealed class RaftOptions
     /// persist their effects before the entries.
     /// </summary>
     internal Func<RaftConfiguration, bool> AppliesUnsynced { get; init; } = _ => false;
+
+    /// <summary>Null if the driver promises nothing.</summary>
+    internal IPromise? Promise { get; init; }
 }

@@ -67,11 +67,16 @@ internal sealed class ApiRequest : IDisposable
 
     public long ElapsedUs => (long)Stopwatch.GetElapsedTime(_started).TotalMicroseconds;
 
+    private bool IsDefaultRead => _route.Parameters.Any(parameter => parameter.Name == Parameters.Read.Name)
+        && Bytes(Parameters.Read) is null && Bytes(Parameters.Wait) is null;
+
     /// <summary>Returns null unless the usual advice for a failure would mislead on this route.</summary>
     public string? AdviceFor(KvError code, Outcome outcome) => (code, outcome) switch
     {
         (KvError.LeaseGone, _) when _route.Method == "DELETE" => "if name and id are those of the grant, it has ended",
         (KvError.LeaseGone, _) when _route == LockRoutes.Renew => "stop the work that the lock protects",
+        (KvError.NoQuorum or KvError.Unavailable or KvError.DeadlineExceeded, Outcome.None) when IsDefaultRead =>
+            "try again, or accept data that may be stale with read=local (--local in kvctl)",
         (KvError.IdExpired, _) or (_, not Outcome.Unknown) => null,
         _ when !_route.Parameters.Contains(Parameters.IdempotencyKey) => "repeat the request",
         _ when Text(Parameters.IdempotencyKey) is not null => "repeat the request with the same Idempotency-Key",

@@ -130,13 +130,16 @@ public readonly record struct WriteOptions(
 }
 
 /// <summary>The options of one read.</summary>
-/// <param name="Consistency">The default is local: the primary's state, without a quorum check.</param>
+/// <param name="Consistency">The default is never stale, and fails without a majority.</param>
 /// <param name="AtLeast">The answer must reflect this revision of the key's partition, whichever replica gives it.</param>
 /// <param name="Timeout">Zero means <see cref="KvClientOptions.Timeout"/>.</param>
 public readonly record struct ReadOptions(
-    ReadConsistency Consistency = ReadConsistency.Local, WireRevision AtLeast = default, TimeSpan Timeout = default, TraceContext Trace = default)
+    ReadConsistency Consistency = default, WireRevision AtLeast = default, TimeSpan Timeout = default, TraceContext Trace = default)
 {
     public static ReadOptions Quorum => new(ReadConsistency.Quorum);
+
+    /// <summary>Also answers in an outage, but may be stale.</summary>
+    public static ReadOptions Local => new(ReadConsistency.Local);
 
     public static ReadOptions Nearest => new(ReadConsistency.Nearest);
 }

@@ -300,7 +300,10 @@ internal sealed class NodeConnection : IDisposable
         try
         {
             var start = FrameWriter.Begin(frame, body.Type, id, options);
+            var bodyStart = frame.Length;
             body.Encode(frame);
+            if (Handshake.FeatureLevel < FeatureLevel.ReadLeases)
+                ConsistencyNames.ReplaceDefault(body.Type, frame.From(bodyStart));
             FrameWriter.End(frame, start, options);
             return _connection.Outgoing.TryAppend(frame.Written, ref offset);
         }

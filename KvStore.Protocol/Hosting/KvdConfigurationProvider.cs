@@ -89,12 +89,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
                 var failure = await ReviewAsync(ended).ConfigureAwait(false);
 
                 // A watch survives outages. It ends if it cannot begin, or if its token is refused.
-                // The last failure may come from a dead node, although another one has answered.
-                var isLoaded = !_firstAttempt.Task.IsCompleted && failure is KvException { Retryable: true, Code: var code }
-                    && (code != KvError.Unreachable || _client.KnownTopology is not null)
-                    && await TryLoadFromAnyReplicaAsync().ConfigureAwait(false);
-                if (!isLoaded && failure is KvException { Retryable: true } or KvException { HasOtherKey: true })
-                    isLoaded = TryStartWithCopy();
+                var isLoaded = failure is KvException { Retryable: true } or KvException { HasOtherKey: true }
+                    && TryStartWithCopy();
                 if (!_stopping.IsCancellationRequested) Report(isLoaded ? null : failure, failure.Message);
             }
 
@@ -133,21 +129,6 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
             file.RetryIfDue();
             _reporter!.Refresh();
             await Task.Delay(s_retryPause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    /// <summary>A watch needs a majority. A service should still start without one, as it would keep running.</summary>
-    private async Task<bool> TryLoadFromAnyReplicaAsync()
-    {
-        try
-        {
-            var records = await _client.ScanRecordsAsync(source.Prefix, cancellation: _stopping.Token).ToListAsync().ConfigureAwait(false);
-            return (_fallback?.Copy?.IsOlderThan(records) == false && TryStartWithCopy()) || Apply(records) is null;
-        }
-        catch (Exception failure) when (failure is KvException or OperationCanceledException)
-        {
-            await ReviewAsync(failure).ConfigureAwait(false);
-            return false;
         }
     }
 

@@ -17,8 +17,14 @@ public enum WriteMode : byte
 public enum ReadConsistency : byte
 {
     /// <summary>
-    /// The primary's own state, without asking the others. If the primary cannot be reached, another replica answers, and the answer says
-    /// <see cref="Nearest"/>.
+    /// The primary's own state, but only while it knows that it has no successor. It is never stale, so it fails
+    /// without a majority. The answer says <see cref="Local"/>.
+    /// </summary>
+    Default = 0,
+
+    /// <summary>
+    /// The primary's own state, without asking the others. It may be stale. If the primary cannot be reached, another
+    /// replica answers, and the answer says <see cref="Nearest"/>.
     /// </summary>
     Local = 1,
 
@@ -65,6 +71,24 @@ public static class ConsistencyNames
         _ => "none",
     };
 
+    /// <summary>Whether a replica may answer such a read without knowing that it is current.</summary>
+    internal static bool MayBeStale(this ReadConsistency consistency) =>
+        consistency is ReadConsistency.Local or ReadConsistency.Nearest;
+
+    /// <summary>What an answer says if the read was served as requested.</summary>
+    internal static ReadConsistency AsAchieved(this ReadConsistency consistency) =>
+        consistency == ReadConsistency.Default ? ReadConsistency.Local : consistency;
+
+    /// <summary>
+    /// Makes an encoded default read a quorum read, which promises no less. A node below
+    /// <see cref="FeatureLevel.ReadLeases"/> knows only that. Other requests stay as they are.
+    /// </summary>
+    internal static void ReplaceDefault(FrameType type, Span<byte> body)
+    {
+        if (type is FrameType.Get or FrameType.Scan && body is [(byte)ReadConsistency.Default, ..])
+            body[0] = (byte)ReadConsistency.Quorum;
+    }
+
     internal static WriteMode ReadWriteMode(this ref WireReader reader) => reader.ReadUInt8() switch
     {
         1 => WriteMode.Fast,
@@ -74,6 +98,7 @@ public static class ConsistencyNames
 
     internal static ReadConsistency ReadReadConsistency(this ref WireReader reader) => reader.ReadUInt8() switch
     {
+        0 => ReadConsistency.Default,
         1 => ReadConsistency.Local,
         2 => ReadConsistency.Quorum,
         3 => ReadConsistency.Nearest,

@@ -75,7 +75,7 @@ public static class GetRequest
 
     private static void Begin(ref WireWriter writer, ReadConsistency consistency, bool sizesOnly, int count)
     {
-        writer.UInt8((byte)(consistency == default ? ReadConsistency.Local : consistency));
+        writer.UInt8((byte)consistency);
         writer.UInt8(sizesOnly ? SizesOnlyFlag : (byte)0);
         writer.Count(count);
     }

@@ -125,7 +125,7 @@ public static class KvErrorNames
     /// <summary>What to do about it, as a clause. Empty if that depends on the request.</summary>
     public static string Advice(this KvError error) => error switch
     {
-        KvError.NoQuorum => "'kvctl cluster status' says what is missing; local reads still answer",
+        KvError.NoQuorum => "'kvctl cluster status' says what is missing; reads with --local still answer, but may be stale",
         KvError.Unavailable => "'kvctl cluster status' says what is wrong, and what to do",
         KvError.Overloaded => "send fewer requests at a time, or try again later",
         KvError.DiskFull => "free some disk space on the node: it then accepts writes again automatically",

@@ -13,7 +13,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 public sealed partial record ScanRequest
 {
-    public ReadConsistency Consistency { get; init; } = ReadConsistency.Local;
+    public ReadConsistency Consistency { get; init; }
 
     /// <summary>Whether values are left out (empty).</summary>
     public bool KeysOnly { get; init; }

@@ -60,7 +60,8 @@ public enum NodeState : byte
 /// u16 count, each: u16 member at whose address a node of another cluster answers, <see cref="BackupReport"/>,
 /// list of strings: the members for which an upgrade waits, list of <see cref="PartitionSize"/>,
 /// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas,
-/// u8 1 = it is overloaded, list of <see cref="ExpiryWarning"/>
+/// u8 1 = it is overloaded, list of <see cref="ExpiryWarning"/>, u32 limit of its write rate,
+/// list of strings: the tokens that it has refused, u16 ms of its promises
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -212,6 +213,9 @@ public sealed partial record StatusReply
     /// <summary>The bytes a second that it can take without a write stall. 0 means no limit.</summary>
     internal uint WriteRateLimit { get; init; }
 
+    /// <summary>For how long it gives no vote after it has echoed a claim. It is fixed for a <see cref="BootId"/>.</summary>
+    internal ushort PromiseMs { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -276,6 +280,7 @@ public sealed partial record StatusReply
         writer.List(Expiries, ExpiryWarning.Encode);
         writer.UInt32(WriteRateLimit);
         writer.List(RefusedTokens, static (ref element, name) => element.String(name));
+        writer.UInt16(PromiseMs);
         writer.Complete();
     }
 
@@ -343,6 +348,7 @@ public sealed partial record StatusReply
             Expiries = reader.ReadList(ExpiryWarning.Decode, ExpiryWarning.MaxCount),
             WriteRateLimit = reader.ReadUInt32(),
             RefusedTokens = reader.ReadList(static (ref element) => element.ReadString(), MaxRefusedTokens),
+            PromiseMs = reader.ReadUInt16(),
         };
     }
 }

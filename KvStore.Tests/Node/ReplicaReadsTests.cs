@@ -24,7 +24,7 @@ public sealed class ReplicaReadsTests
     public void Each_read_ends_with_its_entry_or_at_its_deadline()
     {
         var raft = Leader();
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         var last = raft.Applied.Value;
         foreach (var (entry, deadlineNs) in (ReadOnlySpan<(ulong, long)>)[(last + 3, 30), (last + 1, 30), (last + 9, 30), (last + 2, 10), (last, 30)])
             Add(reads, entry, deadlineNs);
@@ -47,7 +47,7 @@ public sealed class ReplicaReadsTests
         var log = new RaftLog();
         for (var i = 0; i < 5; i++) log.Append(earlier, 100, isConfiguration: false);
         var raft = Leader(log, earlier, applies: false);
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         foreach (var entry in (ReadOnlySpan<ulong>)[3_300, 4]) Add(reads, entry, 30, earlier);
         raft.OnApplied(new LogIndex(5));
         reads.OnApplied();
@@ -65,7 +65,7 @@ public sealed class ReplicaReadsTests
     public void Reads_that_wait_for_later_entries_do_not_delay_an_earlier_one()
     {
         var raft = Leader();
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         for (var i = 0UL; i < 100_000; i++) Add(reads, 1_000_000 + i, long.MaxValue);
         var watch = Stopwatch.StartNew();
         for (var i = 0; i < 20_000; i++) reads.OnApplied();
@@ -77,7 +77,7 @@ public sealed class ReplicaReadsTests
     public void A_barrier_without_a_confirmation_waits_for_all_that_is_committed()
     {
         var raft = Leader();
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         raft.Propose(100, out var index).ShouldBe(ProposeResult.Accepted);
         Settle(raft, applies: false);
         reads.Add(Barrier(skipsConfirmation: true));
@@ -92,7 +92,7 @@ public sealed class ReplicaReadsTests
     {
         var raft = Leader(syncs: false);
         raft.Commit.ShouldBe(raft.Applied);
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         reads.Add(Barrier(skipsConfirmation: true));
         _ended.ShouldBeEmpty();
     }
@@ -102,7 +102,7 @@ public sealed class ReplicaReadsTests
     {
         var earlier = new Term(3);
         var raft = Leader(before: earlier);
-        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!), new ReadLease());
         reads.Add(Barrier(confirms: earlier));
         reads.Add(Barrier(confirms: raft.Term));
         reads.OnConfirmed(1);

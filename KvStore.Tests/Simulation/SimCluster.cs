@@ -289,7 +289,7 @@ internal sealed class SimCluster : IDisposable
         int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default, Author? author = null)
     {
         var reply = new SimReply();
-        var deadlineNs = World.NowNs + ClockOf(node).BootOffsetNs + (timeoutMs * 1_000_000);
+        var deadlineNs = ClockOf(node).BootTimeNs + (timeoutMs * 1_000_000);
         var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = deadlineNs, Client = client, Author = author };
         new RequestFrame { Type = type, Body = body, Context = context }.SubmitTo(this[node].Coordinator);
         return reply;

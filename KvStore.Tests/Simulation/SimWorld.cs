@@ -149,6 +149,9 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
     /// <summary>The lanes, by name, that are blocked for now, as by a disk that does not answer.</summary>
     public Func<string, bool> IsHeld { get; set; } = _ => false;
 
+    /// <summary>While true, no shard runs, as if the event loops hung. The heartbeats continue.</summary>
+    public bool HoldsShards { get; set; }
+
     public void Kill()
     {
         Dead = true;
@@ -195,7 +198,11 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
         else Guarded(action);
     }
 
-    private void Run(IWorkItem item) => Deliver(item.Execute);
+    private void Run(IWorkItem item)
+    {
+        if (HoldsShards && item is Core.Node.Replicas.Shard) world.After(1_000_000, () => Run(item));
+        else Deliver(item.Execute);
+    }
 
     private void Guarded(Action action)
     {

@@ -51,7 +51,7 @@ internal sealed class Replica : IDisposable
         _durableTerm = raft.Term;
         LoggedCommit = raft.Commit;
         Writes = new ReplicaWrites(shard.Context);
-        Reads = new ReplicaReads(id, raft, Writes);
+        Reads = new ReplicaReads(id, raft, Writes, status.Lease);
         _transfer = new LeaderTransfer(shard, raft, status);
         _followers = new FollowerTracker(shard.Context, id, raft, status, snapshots);
         Leader = new LeaderTracker(shard, raft);
@@ -308,6 +308,7 @@ internal sealed class Replica : IDisposable
         {
             var ready = _shard.Ready;
             _raft.TakeReady(ready, _shard.NowMs);
+            Reads.TrackLease();
             if (ready.NoOpIndex is { } noOp) AppendOwn(noOp, new byte[EntryHeader.Size]);
             if (ready.MustPersistHardState) _shard.Log.AddHardState(this, ready.HardState!.Value);
             if (Leader.PollChange()) OnLeaderChanged();
@@ -427,10 +428,8 @@ internal sealed class Replica : IDisposable
         Reads.OnApplied();
     }
 
-    /// <summary>
-    /// A corrupt replica reports its state with each heartbeat. The leader does not transfer leadership to it, and sends it a snapshot as soon as the leader
-    /// has applied as much. The leader must not wait for a greater index, because an idle partition never reaches one.
-    /// </summary>
+    /// <summary>Keeps leadership from a corrupt replica, and repairs it once this leader has applied as much.</summary>
+    /// <param name="applied">The leader must not wait for a greater index, because an idle partition never reaches one.</param>
     public void OnReplicaHalted(NodeId node, LogIndex applied)
     {
         if (_raft.Role != RaftRole.Leader || _raft.Configuration.ReplicaOn(node) is not { } replica) return;
@@ -491,6 +490,7 @@ internal sealed class Replica : IDisposable
 
     private void PublishStatus()
     {
+        Reads.TrackLease();
         if (!ReferenceEquals(Status.Configuration, _raft.Configuration)) Status.Configuration = _raft.Configuration;
         _transfer.Track();
         Status.Publish(new ReplicaState(

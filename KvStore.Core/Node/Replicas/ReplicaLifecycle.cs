@@ -204,6 +204,7 @@ internal sealed class ReplicaLifecycle(
 
     private (LocalReplica Handle, Replica Replica) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
     {
+        var status = new ReplicaStatus(store.Id);
         var options = new RaftOptions
         {
             ElectionTimeoutMs = context.Options.TimeoutMs,
@@ -214,9 +215,10 @@ internal sealed class ReplicaLifecycle(
             MaxStaleReplayBytes = () => Math.Max(MaxReplayBytes, store.EstimateBytes() / StaleReplayDivisor),
             PreVoteTimeoutMs = PreVoteTimeoutMs,
             AppliesUnsynced = group => !QuorumZones.MayLieInOneOtherZone(context.Topology, context.Self, group),
+            Promise = context.Promises.Of(status),
         };
         var raft = recovery.Finish(options, replica, RaftConfiguration.Decode(store.Configuration), random.Fork());
-        var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, new ReplicaStatus(store.Id));
+        var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, status);
         if (storage.IsDifferent(store.Id))
         {
             held.Status.Halt = new ReplicaHalt(store.Id, raft.Applied, ReplicaHalt.Divergence());

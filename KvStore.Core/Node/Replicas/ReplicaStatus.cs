@@ -114,5 +114,13 @@ public sealed class ReplicaStatus(PartitionId id)
     /// <summary>The ticks of the newest entry that was logged. Detached writes do not count.</summary>
     internal ulong LogTicks { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    internal ReadLease Lease { get; } = new();
+
+    /// <summary>
+    /// The last term in which it has voted, known before that term is published. Only
+    /// <see cref="Cluster.Leadership.VotePromises"/> uses it, under its lock.
+    /// </summary>
+    internal Term VotedTerm { get; set; }
+
     internal SystemUsage Usage { get; } = new();
 }

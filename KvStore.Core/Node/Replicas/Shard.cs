@@ -251,7 +251,7 @@ public sealed class Shard : IWorkItem
             case ShardEventKind.Read:
                 var read = (ReadBarrier)item.Object!;
                 _limits.ReleaseRead();
-                if (Find(read.Partition) is { } reader) reader.Reads.Add(read);
+                if (Find(read.Partition) is { } reader) reader.Reads.Add(read, NowNs);
                 else read.Completion.OnBarrier(read.Partition, BarrierVerdict.NotPrimary, default);
                 break;
             case ShardEventKind.Raft:

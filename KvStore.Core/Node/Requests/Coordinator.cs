@@ -340,11 +340,15 @@ public sealed class Coordinator
     private void RefuseForLackOfPrimary(RoutedRequest request, KvError code)
     {
         var reach = Reads.ReachOf(request.Partition, Heartbeats.IsReachable);
-        if (!reach.IsMajority) code = request.NeedsMajority ? KvError.NoQuorum : KvError.Unavailable;
+        if (!reach.IsMajority) code = request.WithoutMajority;
         request.EndWithError(
             code, reach.IsMajority ? "the partition had no primary within the deadline" : reach.Refusal,
             [.. reach.Missing.Select(node => new MissingNode(node.Value, "down"))]);
     }
+
+    /// <summary>Until the upgrade is final, a node may come back with an older release at any time.</summary>
+    internal bool KnowsDefaultReads(NodeId node) =>
+        ThisNode.Topology.Level.Number >= FeatureLevel.ReadLeases || Heartbeats.Find(node)?.PromiseMs > 0;
 
     /// <summary>A majority of its replicas is alive, as far as is known.</summary>
     internal bool MayHavePrimarySoon(PartitionId partition) =>

@@ -20,6 +20,16 @@ public sealed record NodeOptions
 
     public long TimeoutNs => TimeoutMs * 1_000_000L;
 
+    /// <summary>No node promises more, whatever its timeout. A node that starts assumes that it has.</summary>
+    internal const int MaxPromiseMs = 900;
+
+    /// <summary>
+    /// For how long this node gives no vote after it has echoed a leader's claim. That ends before the leader counts as
+    /// down, so it delays no failover.
+    /// </summary>
+    internal int PromiseMs =>
+        FeatureLevel < Protocol.Messages.FeatureLevel.ReadLeases ? 0 : Math.Min(MaxPromiseMs, TimeoutMs * 9 / 10);
+
     /// <summary>How many shards own the partitions, each with an event loop.</summary>
     public int Shards { get; init; } = EventLoops.CountFor(Environment.ProcessorCount);
 

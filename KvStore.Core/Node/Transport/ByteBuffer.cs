@@ -27,6 +27,9 @@ public sealed class ByteBuffer : IBufferWriter<byte>
         return span;
     }
 
+    /// <summary>The bytes that were written from a position on, to change them.</summary>
+    internal Span<byte> From(int position) => _bytes.AsSpan(position..Length);
+
     public void Append(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
     /// <summary>Overwrites four bytes at <paramref name="position"/>, for a length that is known only at the end.</summary>

@@ -30,7 +30,7 @@ internal sealed class ConditionalRead(
         var query = request.KnownTags.Length > 0 && wait > TimeSpan.Zero ? share() : null;
         var reading = query is not null && SharedReads.TryAuthorize(request, query.Id)
             ? await WaitAsync(query, (long)wait!.Value.TotalMilliseconds)
-            : await ReadAsync(consistency ?? (wait is null ? ReadConsistency.Local : ReadConsistency.Quorum));
+            : await ReadAsync(consistency ?? (wait is null ? ReadConsistency.Default : ReadConsistency.Quorum));
         RequireMatch(reading.Tag);
         if (IsKnown(reading.Tag)) return new HttpResponse(304, "", default) { Headers = [EntityTag.Header(reading.Tag)] };
         return await reading.Render!(request);

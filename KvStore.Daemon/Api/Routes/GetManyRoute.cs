@@ -23,7 +23,7 @@ internal static class GetManyRoute
     public static Route Route { get; } = new(
         "POST", "/v1/get", "getMany", "Reads up to 1,000 keys. Those with a common {hash tag} are read at one moment.", ServeAsync)
     {
-        Parameters = [Parameters.Read with { Meaning = "the consistency; default local" }, Parameters.Timeout],
+        Parameters = [Parameters.Read with { Meaning = "the consistency; local and nearest may be stale, the default never is" }, Parameters.Timeout],
         Body = (Success.JsonLines, $"an object for each key, in lines or an array: {Example}"),
         MaxBodyBytes = MaxBytes,
         Successes = [new(200, "a line for each key, in order. The values may have 16 MiB together", (Success.JsonLines, [ReadDocument.Schema]))],
@@ -31,7 +31,7 @@ internal static class GetManyRoute
 
     private static async ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
-        var consistency = request.Get(Parameters.Read) ?? ReadConsistency.Local;
+        var consistency = request.Get(Parameters.Read) ?? ReadConsistency.Default;
         var keys = await KeysOfAsync(request);
         var results = keys.Count == 0 ? [] : await request.Calls.GetManyAsync(keys, consistency);
         if (Array.FindIndex(results, result => result.Error != KvError.None) is >= 0 and var failed)

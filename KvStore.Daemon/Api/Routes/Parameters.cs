@@ -16,7 +16,7 @@ internal static class Parameters
     public static readonly Parameter<TimeSpan> Timeout = Duration("timeout", "how long to wait for a primary and its answer; default 5s", 1, 60_000);
 
     public static readonly Parameter<ReadConsistency> Read = OneOf(
-        "read", "the consistency; default local, and quorum with wait",
+        "read", "the consistency; local and nearest may be stale, the default never is. Quorum with wait",
         ("local", ReadConsistency.Local), ("nearest", ReadConsistency.Nearest), ("quorum", ReadConsistency.Quorum));
 
     public static readonly Parameter<WriteMode> Write =

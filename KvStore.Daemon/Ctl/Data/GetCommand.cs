@@ -92,7 +92,7 @@ internal sealed class GetCommand : CtlCommand
         }
         catch (KvException e)
         {
-            var error = CtlError.Of(e);
+            var error = ReadModeOptions.Advised(CtlError.Of(e), options.Consistency);
             foreach (var key in keys) context.Fail(error, key, options.Consistency.Name());
             return ExitCode.Of(error);
         }
@@ -168,7 +168,8 @@ internal sealed class GetCommand : CtlCommand
     {
         public int Print(byte[] key, in KeyAnswer answer, NodeNames names)
         {
-            if (answer.Error is { } error) return context.Fail(error, key, requested.Name(), names);
+            if (answer.Error is { } error)
+                return context.Fail(ReadModeOptions.Advised(error, requested), key, requested.Name(), names);
             var result = answer.Result;
             if (context.Settings.Json)
             {

@@ -69,7 +69,8 @@ internal sealed class ScanCommand : CtlCommand
         }
         catch (KvException e)
         {
-            return context.Fail(CtlError.Of(e), requested: request.Consistency.Name());
+            var error = ReadModeOptions.Advised(CtlError.Of(e), request.Consistency);
+            return context.Fail(error, requested: request.Consistency.Name());
         }
     }
 

@@ -178,7 +178,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
     private async Task GetAsync(Operation operation, string key, TimeSpan timeout)
     {
         var least = operation == Operation.LocalGetAtLeast ? _known.GetValueOrDefault(key) : WireRevision.None;
-        var consistency = operation == Operation.QuorumGet ? ReadConsistency.Quorum : ReadConsistency.Local;
+        var consistency = operation == Operation.QuorumGet ? ReadConsistency.Quorum : DefaultOrLocal();
         var invokedNs = journal.NowNs;
         try
         {
@@ -194,7 +194,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
 
     private async Task GetManyAsync(Operation operation, string key, TimeSpan timeout)
     {
-        var consistency = operation == Operation.QuorumGetOfMany ? ReadConsistency.Quorum : ReadConsistency.Local;
+        var consistency = operation == Operation.QuorumGetOfMany ? ReadConsistency.Quorum : DefaultOrLocal();
         var names = Enumerable.Range(0, 4).Select(_ => keys.Draw(operation, random)).Prepend(key).ToList();
         var invokedNs = journal.NowNs;
         var results = await client.GetManyAsync([.. names.Select(name => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(name))],
@@ -209,7 +209,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
     /// <summary>A page is a read of every key that it covers, those that are not in it included.</summary>
     private async Task ScanAsync(Operation operation, string prefix, TimeSpan timeout)
     {
-        var consistency = operation == Operation.QuorumScan ? ReadConsistency.Quorum : ReadConsistency.Local;
+        var consistency = operation == Operation.QuorumScan ? ReadConsistency.Quorum : DefaultOrLocal();
         var request = new ScanRequest { Consistency = consistency, Prefix = Encoding.UTF8.GetBytes(prefix), LimitBytes = 4 << 20 };
         var invokedNs = journal.NowNs;
         try
@@ -243,6 +243,8 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
             AddReadError($"scan {prefix}", invokedNs, failure.Code, failure.Outcome, failure.Message);
         }
     }
+
+    private ReadConsistency DefaultOrLocal() => random.Chance(2, 3) ? ReadConsistency.Default : ReadConsistency.Local;
 
     private void Learn(string key, WireRevision revision)
     {

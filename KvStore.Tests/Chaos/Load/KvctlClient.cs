@@ -52,14 +52,16 @@ internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace key
     {
         var operation = Operations[random.Next(Operations.Length)];
         var key = keys.Draw(operation, random);
-        if (operation is Operation.QuorumGet or Operation.LocalGet) Get(key, operation == Operation.QuorumGet ? ReadConsistency.Quorum : ReadConsistency.Local);
+        if (operation == Operation.QuorumGet) Get(key, ReadConsistency.Quorum);
+        else if (operation == Operation.LocalGet) Get(key, random.Chance(2, 3) ? default : ReadConsistency.Local);
         else Write(operation, key);
     }
 
     private void Get(string key, ReadConsistency consistency)
     {
         var invokedNs = journal.NowNs;
-        var (result, document) = Run("get", key, $"--{consistency.Name()}");
+        var (result, document) =
+            consistency == ReadConsistency.Default ? Run("get", key) : Run("get", key, $"--{consistency.Name()}");
         if (document is not { } json) return;
         if (!IsOk(json))
         {

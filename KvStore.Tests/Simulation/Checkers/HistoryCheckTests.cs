@@ -16,6 +16,8 @@ internal sealed class HistoryCheckTests
 
     private static ObservedRead InPage(ObservedRead read) => read with { IsScan = true };
 
+    private static ObservedRead ByDefault(ObservedRead read) => read with { Consistency = ReadConsistency.Default };
+
     private static ObservedWrite InBatch(ObservedWrite write) => write with { Batch = "1" };
 
     private static IEnumerable<TestCaseData> Right()
@@ -26,6 +28,8 @@ internal sealed class HistoryCheckTests
         yield return Allowed("a fast write that a new leader cut", new HandHistory()
             .Fast("k", "a", "5", 0, 10).Local("k", "a", "5", 11, 0).Get("k", null, "", 2_000, 2_010).Write("j", "b", "2.5", 2_020, 2_030)
             .Replica(1, "2.9", ("j", "b", "2.5")));
+        yield return Allowed("a default read of a fast write that a new leader cut", new HandHistory()
+            .Fast("k", "a", "5", 0, 10).Local("k", "a", "5", 11, 0, ByDefault).Get("k", null, "", 2_000, 2_010));
         yield return Allowed("a local read as old as it says", new HandHistory()
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 20, 30).Local("k", "a", "5", 40, 10));
         yield return Allowed("a nearest read as old as it says, while nothing is wrong", new HandHistory().Faultless()
@@ -113,6 +117,10 @@ internal sealed class HistoryCheckTests
     {
         yield return Forbidden("linearizability", "a stale quorum read", new HandHistory()
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 20, 30).Get("k", "a", "5", 40, 50));
+        yield return Forbidden("linearizability", "a stale default read", new HandHistory()
+            .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 20, 30).Local("k", "a", "5", 40, null, ByDefault));
+        yield return Forbidden("linearizability", "a default read that misses a key", new HandHistory()
+            .Write("k", "a", "5", 0, 10).Local("k", null, "", 40, null, ByDefault));
         yield return Forbidden("linearizability", "one condition held twice", new HandHistory()
             .Write("k", "a", "5", 0, 10)
             .Write("k", "b", "6", 20, 30, w => w with { Condition = IfFive }).Write("k", "c", "7", 40, 50, w => w with { Condition = IfFive }));

@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
-/// Strong writes, conditional ones and quorum reads of a key have one order that explains all their answers. A fast write of such a key
+/// Strong writes, conditional ones, default and quorum reads of a key have one order that explains all answers. A fast write of such a key
 /// takes part too, if it is known to have been committed: every quorum read after its acknowledgement reflects it, because the
 /// primary that acknowledged it waits for it, and a later primary that has it commits it first. If that is not known, it may have been cut, so it may
 /// have happened or not. Keys of records that expire are left out: whether one has expired is judged by clocks.
@@ -16,7 +16,7 @@ internal sealed class LinearizabilityCheck : IHistoryCheck
     {
         var expiring = history.Writes.Where(w => w.Expires).Select(w => w.Key).ToHashSet();
         var operations = history.Writes.Where(w => !expiring.Contains(w.Key)).Select(w => OperationOf(w, history.IsCommitted(w)))
-            .Concat(history.Reads.Where(r => r.IsQuorum && !expiring.Contains(r.Key)).Select(OperationOf))
+            .Concat(history.Reads.Where(r => TakesPart(r, history) && !expiring.Contains(r.Key)).Select(OperationOf))
             .Concat(LastReads(history, expiring));
         foreach (var key in operations.GroupBy(o => o.Key, StringComparer.Ordinal).OrderBy(g => g.Key, StringComparer.Ordinal))
         {
@@ -24,6 +24,12 @@ internal sealed class LinearizabilityCheck : IHistoryCheck
             if (result.Verdict != LinearizabilityVerdict.Linearizable) yield return result.ToString();
         }
     }
+
+    /// <summary>A default read may show a fast write that a new primary then cuts. Only such a read is left out.</summary>
+    private static bool TakesPart(ObservedRead read, ObservedHistory history) => read.IsQuorum || (read.IsDefault
+        && (history.IsCommitted(read.Partition, read.Version) || !history.WritesByValue[(read.Key, read.Value)].Any(write =>
+            !write.IsStrong && write.Outcome != Outcome.NotApplied && write.InvokedNs <= read.CompletedNs
+            && !history.IsCommitted(write))));
 
     /// <summary>What is there in the end is what a read after everything else would have returned.</summary>
     private static IEnumerable<RegisterOperation> LastReads(ObservedHistory history, HashSet<string> expiring)

@@ -45,6 +45,8 @@ internal sealed record ObservedRead
 
     public bool IsQuorum => Consistency == ReadConsistency.Quorum;
 
+    public bool IsDefault => Consistency == ReadConsistency.Default;
+
     /// <summary>Shows a write that was taken without a primary. It is newer than what its replica had applied.</summary>
     public bool IsDetached => Version.IsNone && !Revision.IsNone;
 
@@ -55,7 +57,8 @@ internal sealed record ObservedRead
         var server = ServedBy == 0 ? "" : $" by n{ServedBy}";
         var bound = IsQuorum ? "" : StalenessMs is { } ms ? $", at most {ms} ms old" : ", without a bound";
         var least = AtLeast.IsNone ? "" : $" at least {AtLeast.VersionText}";
-        return $"client {Client}: {Consistency.Name()} {(IsScan ? "scan" : "get")}{least} of {Key} (partition {Partition}) -> "
+        var mode = IsDefault ? "default" : Consistency.Name();
+        return $"client {Client}: {mode} {(IsScan ? "scan" : "get")}{least} of {Key} (partition {Partition}) -> "
             + $"{(Value is null ? "absent" : Shown.Value(Value))} @{Revision.VersionText}{server}{bound} {Shown.Span(InvokedNs, CompletedNs)}";
     }
 }

@@ -58,7 +58,10 @@ internal sealed class OutcomeCheck : IHistoryCheck
 
     private static IEnumerable<string> ReadProblems(ObservedRead read, Dictionary<(string, string), ObservedWrite> writers, ObservedHistory history)
     {
-        if (read.Achieved != read.Consistency && read is not { Consistency: ReadConsistency.Local, Achieved: ReadConsistency.Nearest })
+        var isAsAsked = read.IsDefault
+            ? read.Achieved is ReadConsistency.Local or ReadConsistency.Quorum
+            : read.Achieved == read.Consistency;
+        if (!isAsAsked && read is not { Consistency: ReadConsistency.Local, Achieved: ReadConsistency.Nearest })
             yield return $"achieved {read.Achieved.Name()}: {read}";
         if (read.NamedPartition is { } named && named != read.Partition) yield return $"answered for partition {named}: {read}";
         if (read.Value is null) yield break;

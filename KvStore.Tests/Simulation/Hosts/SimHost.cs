@@ -1,4 +1,5 @@
 using KvStore.Core.Node;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Config;
 
 namespace KvStore.Tests.Simulation.Hosts;
@@ -20,6 +21,9 @@ internal sealed class SimHost(SimWorld world, string name, string address, SimDi
 
     /// <summary>How long each sync of the WAL takes without a fault, in every process of this host.</summary>
     public long SyncDelayNs { get; set; }
+
+    /// <summary>Replaces the cluster's options in every process of this host.</summary>
+    public NodeOptions? Options { get; set; }
 
     public SimClock Clock { get; } = new(world);
 

@@ -51,7 +51,7 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
             Host.Disk, Host.Clock, scheduler, cluster.Network.For(self), new SimLog(cluster, Host), new DeafObserver(), cluster.World.Random.Fork(), _failed);
         try
         {
-            _opened = KvNode.Open(seams, cluster.Options, identity, self, file.Topology, SimCluster.Directory);
+            _opened = KvNode.Open(seams, process.Host.Options ?? cluster.Options, identity, self, file.Topology, SimCluster.Directory);
             callbacks.Opened(_opened);
         }
         catch

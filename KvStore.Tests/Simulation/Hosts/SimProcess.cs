@@ -72,7 +72,7 @@ internal sealed class SimProcess : SynchronizationContext, IDisposable
             };
             var platform = new SimPlatform(_cluster, this, random);
             var log = new SimLog(_cluster, Host);
-            Lifecycle = new NodeLifecycle(config, _cluster.Options, platform, Runner, log);
+            Lifecycle = new NodeLifecycle(config, Host.Options ?? _cluster.Options, platform, Runner, log);
             _handler = new MembershipHandler(Lifecycle, platform, config, log);
             isMember = Lifecycle.TryFindSelf();
             _handler.Start();

@@ -19,7 +19,7 @@ internal enum Operation
     FastBatchPut,
     QuorumGet,
 
-    /// <summary>At the primary, or from whichever replica is asked; so with all that are called local.</summary>
+    /// <summary>A default, local or nearest read; so with all that are called local.</summary>
     LocalGet,
 
     /// <summary>A local get that must not be older than what the client has written or read.</summary>

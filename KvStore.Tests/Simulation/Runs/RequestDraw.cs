@@ -16,6 +16,7 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
     private const string Classes = "smt";
     private readonly byte[] _padding = Noise(scenario.ValueBytes, notes.Number);
     private int _asked;
+    private int _readsAtPrimary;
     private IdempotencyId _lastId;
 
     /// <summary>Keys by class: s is only written strongly, m is written either way, t expires.</summary>
@@ -49,18 +50,22 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
             case Operation.BatchPut or Operation.FastBatchPut:
                 return Batch(ModeOf(operation), key);
             case Operation.QuorumScan or Operation.LocalScan:
-                return Scan(operation == Operation.QuorumScan ? ReadConsistency.Quorum : LocalOrNearest(), key[..1]);
+                return Scan(operation == Operation.QuorumScan ? ReadConsistency.Quorum : WithoutQuorum(), key[..1]);
             case Operation.QuorumGetOfMany:
                 return Get(ReadConsistency.Quorum, [.. Several(key).Select(k => (k, WireRevision.None))]);
             case Operation.LocalGetOfMany:
-                return Get(LocalOrNearest(), [.. Several(key).Select(k => (k, random.Chance(1, 3) ? notes.Known(k) : WireRevision.None))]);
+                return Get(WithoutQuorum(), [.. Several(key).Select(k => (k, random.Chance(1, 3) ? notes.Known(k) : WireRevision.None))]);
             default:
                 var least = operation == Operation.LocalGetAtLeast ? known : WireRevision.None;
-                return Get(operation == Operation.QuorumGet ? ReadConsistency.Quorum : LocalOrNearest(), [(key, least)]);
+                return Get(operation == Operation.QuorumGet ? ReadConsistency.Quorum : WithoutQuorum(), [(key, least)]);
         }
     }
 
-    private ReadConsistency LocalOrNearest() => random.Chance(1, 2) ? ReadConsistency.Local : ReadConsistency.Nearest;
+    /// <summary>The staleness bounds of the other two assume that clocks run alike.</summary>
+    private ReadConsistency WithoutQuorum() => ReadLeasePlan.IsFor(scenario.Seed) ? ReadConsistency.Default
+        : !random.Chance(1, 2) ? ReadConsistency.Nearest
+        : ++_readsAtPrimary % 2 == 0 ? ReadConsistency.Local
+        : ReadConsistency.Default;
 
     private static WriteMode ModeOf(Operation operation) =>
         operation is Operation.FastPut or Operation.FastDelete or Operation.FastBatchPut ? WriteMode.Fast : WriteMode.Strong;

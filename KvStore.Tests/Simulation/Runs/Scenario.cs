@@ -112,6 +112,7 @@ internal sealed record Scenario
         if (AgePlan.IsFor(seed)) scenario = AgePlan.ApplyTo(scenario, random.Fork());
         else if (SitePlan.IsFor(seed)) scenario = SitePlan.ApplyTo(scenario, random.Fork());
         else if (FloodPlan.IsFor(seed)) scenario = FloodPlan.ApplyTo(scenario, random.Fork());
+        else if (ReadLeasePlan.IsFor(seed)) scenario = ReadLeasePlan.ApplyTo(scenario, random.Fork());
         else if (SlowPlan.IsFor(seed)) scenario = SlowPlan.ApplyTo(scenario, random.Fork());
         return scenario with { SlowerDisk = SlowerDisk.Draw(scenario) };
     }

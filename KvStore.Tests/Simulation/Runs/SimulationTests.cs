@@ -80,6 +80,11 @@ internal sealed class SimulationTests
     public void Keeps_every_guarantee_under_two_floods() => CheckFloods(FloodPlan.FirstSeed, seeds: 2);
 
     [Test]
+    [Slow]
+    public void Default_reads_are_linearizable_under_pauses_and_drifting_clocks() =>
+        FailuresOf(ReadLeasePlan.FirstSeed, seeds: 12, durationMs: 40_000).ShouldBeEmpty();
+
+    [Test]
     public void Keeps_the_guarantees_of_etcd_in_short_runs() => FailuresOf(Scenario.EtcdSeed(1), seeds: 3, durationMs: 20_000).ShouldBeEmpty();
 
     [Test]

@@ -17,7 +17,8 @@ internal static class SlowPlan
     private const int ForeverMs = 1_000_000_000;
 
     public static bool IsFor(ulong seed) =>
-        seed % 8 == 5 && !SitePlan.IsFor(seed) && !AgePlan.IsFor(seed) && !FloodPlan.IsFor(seed);
+        seed % 8 == 5 && !SitePlan.IsFor(seed) && !AgePlan.IsFor(seed) && !FloodPlan.IsFor(seed)
+        && !ReadLeasePlan.IsFor(seed);
 
     /// <summary>
     /// Large entries and Raft snapshots are sent one at a time, and each waits for a sync. The scenario avoids both, because the probe would measure

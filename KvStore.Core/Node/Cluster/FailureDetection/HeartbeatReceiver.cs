@@ -31,7 +31,7 @@ internal sealed class HeartbeatReceiver(
         if (!peer.Condition.MayHoldReplicas()) peer.MayHoldReplicasSinceNs = now;
         var knowsMe = heartbeat.ReceiverBoot == boot;
         peer.ConfirmedByPeer = knowsMe ? heartbeat.ConfirmedSequence : 0;
-        if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat, arrivedNs);
+        if (knowsMe && heartbeat.EchoNs != 0 && heartbeat.EchoNs >= peer.EchoedNs) TakeEcho(peer, heartbeat, arrivedNs);
         peer.Outdated = heartbeat.Halted.Count(replica => replica.NeedsNewerRelease);
         peer.Corrupt = heartbeat.Halted.Count - peer.Outdated;
         ReportHalts(from, heartbeat);
@@ -92,6 +92,7 @@ internal sealed class HeartbeatReceiver(
         peer.ArrivedNs = arrivedNs;
         if (!knowsList) return;
         peer.ListNs = Math.Max(peer.ListNs, arrivedNs);
+        context.Promises.OnClaims(peer);
         leaders.ApplyClaims(peer, echoNs);
         if (!knewList) leaders.CampaignWhereLeaderless();
     }

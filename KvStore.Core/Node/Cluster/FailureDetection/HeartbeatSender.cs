@@ -3,7 +3,6 @@ using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
-using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
@@ -66,19 +65,9 @@ internal sealed class HeartbeatSender(
         _heartbeat.Changes.Clear();
         _heartbeat.Exceptions.Clear();
         own.CopyChangesSince(peer.ConfirmedByPeer, _heartbeat.Changes);
-        AddExceptions(peer, _heartbeat.Exceptions);
+        context.Promises.Give(peer, replicaMap, _heartbeat.Exceptions);
         _buffer.Clear();
         _heartbeat.Encode(_buffer);
         context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Heartbeat, 0, _buffer.Written);
-    }
-
-    private void AddExceptions(PeerState peer, List<ClaimException> exceptions)
-    {
-        foreach (var partition in peer.Claims.Partitions)
-        {
-            if (replicaMap.Find(new PartitionId(partition)) is not { Status: var status }) continue;
-            var term = status.Read().Term;
-            if (term != peer.Claims[partition].Term) exceptions.Add(new ClaimException(status.Id, term));
-        }
     }
 }

@@ -20,7 +20,8 @@ namespace KvStore.Core.Node.Cluster.FailureDetection;
 /// A peer is down when no frame has arrived from it for the timeout (<see cref="FailureDetector"/>). When a leader is down, restarts or withdraws a claim, the
 /// <see cref="LeaderTable"/> tells the local replica to campaign. The <see cref="LeaderBalancer"/> staggers the replicas' campaigns by health and preference,
 /// so that they rarely split the vote. The election itself is ordinary Raft with pre-vote. In the other direction, an echo confirms that the peer follows this
-/// node's claims, and a leader without echoes from a majority steps down (<see cref="CheckQuorum"/>).
+/// node's claims, and a leader without echoes from a majority steps down (<see cref="CheckQuorum"/>). An echo
+/// also promises the leader that the peer will not vote for a while (<see cref="VotePromises"/>).
 ///
 /// All this runs on a dedicated thread, so a busy shard does not make the node look dead. Shards are only told about changes. The same thread runs the timers
 /// of <see cref="NodeServices"/>.
@@ -128,6 +129,7 @@ internal sealed class Heartbeats : IDisposable
     {
         if (!_peers.TryGetValue(from, out var peer)) return;
         TakeDeferred(peer);
+        _context.Promises.OnGoodbye(peer);
         peer.SetLastContact(0);
         _failureDetector.Check(peer, _context.Clock.BootTimeNs);
     }));

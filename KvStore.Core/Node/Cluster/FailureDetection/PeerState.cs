@@ -102,6 +102,9 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>Its last report about itself and the others. Null while it counts as down. Any thread.</summary>
     public StatusReply? Report => Volatile.Read(ref _report);
 
+    /// <summary>The <see cref="StatusReply.PromiseMs"/> of its present process. 0 if that is not known. Any thread.</summary>
+    public int PromiseMs => Report is { } report && report.BootId == Boot ? report.PromiseMs : 0;
+
     /// <summary>The <see cref="StatusReply.EtcdListen"/> of its last report, also while it is down. Any thread.</summary>
     public string EtcdListen { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = "";
 

@@ -100,6 +100,7 @@ internal sealed class HealthReporter(
         var unreplicated = context.Counters.Unreplicated;
         return context.Observer.Complete(new StatusReply
         {
+            PromiseMs = (ushort)context.Options.PromiseMs,
             Node = context.Self.Value,
             State = blockedReason.Length > 0 ? NodeState.Cloned : context.Leaving ? NodeState.Draining : HasCaughtUp ? NodeState.Up : NodeState.Starting,
             Standstill = blockedReason,

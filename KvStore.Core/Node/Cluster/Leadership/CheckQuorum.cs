@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -9,7 +10,7 @@ namespace KvStore.Core.Node.Cluster.Leadership;
 
 /// <summary>
 /// Raft's CheckQuorum, based on heartbeat echoes: checks that a majority still follows this node in each partition that it leads. It uses each group's Raft
-/// configuration, because the topology may be newer or older.
+/// configuration, because the topology may be newer or older. The same echoes extend the <see cref="ReadLease"/>.
 /// </summary>
 internal sealed class CheckQuorum(NodeContext context, ReplicaMap replicaMap, LeaderTable leaders, PeerTable peers)
 {
@@ -39,7 +40,9 @@ internal sealed class CheckQuorum(NodeContext context, ReplicaMap replicaMap, Le
             var (i, status) = (held.Id.Value, held.Status);
             if (leaders.Own[i].IsWithdrawn) continue;
             _fresh.Clear();
-            var followedNs = FollowedNs(held.Id, status.Configuration, now);
+            var configuration = status.Configuration;
+            var (followedNs, leaseEndNs) = SupportOf(held.Id, configuration, now);
+            status.Lease.Extend(leaders.Own[i].Term, configuration, leaseEndNs, now);
             if (followedNs > 0)
             {
                 _seenNs[i] = Math.Max(_seenNs[i], followedNs);
@@ -52,29 +55,42 @@ internal sealed class CheckQuorum(NodeContext context, ReplicaMap replicaMap, Le
         }
     }
 
-    /// <summary>
-    /// Until when a majority of the group's voters certainly followed. While the configuration is joint, both halves need a majority. 0 if none
-    /// follows now.
-    /// </summary>
-    private long FollowedNs(PartitionId partition, RaftConfiguration configuration, long now)
+    /// <summary>While the configuration is joint, both halves need a majority.</summary>
+    private Support SupportOf(PartitionId partition, RaftConfiguration configuration, long now)
     {
-        var followedNs = FollowedNs(partition, configuration.Voters, now);
-        return configuration.IsJoint ? Math.Min(followedNs, FollowedNs(partition, configuration.VotersOutgoing, now)) : followedNs;
+        var support = SupportOf(partition, configuration.Voters, now);
+        if (!configuration.IsJoint) return support;
+        var outgoing = SupportOf(partition, configuration.VotersOutgoing, now);
+        return new(Math.Min(support.FollowedNs, outgoing.FollowedNs), Math.Min(support.LeaseEndNs, outgoing.LeaseEndNs));
     }
 
-    private long FollowedNs(PartitionId partition, ImmutableArray<Member> voters, long now)
+    private Support SupportOf(PartitionId partition, ImmutableArray<Member> voters, long now)
     {
-        Span<ulong> echoes = stackalloc ulong[RaftConfiguration.MaxMembers];
+        Span<ulong> echoes = stackalloc ulong[voters.Length];
+        Span<ulong> leaseEnds = stackalloc ulong[voters.Length];
         for (var i = 0; i < voters.Length; i++)
         {
-            echoes[i] = (ulong)(voters[i].Node == context.Self ? now : EchoedNs(voters[i].Node, partition, now));
+            var voter = SupportOf(voters[i].Node, partition, now);
+            (echoes[i], leaseEnds[i]) = ((ulong)voter.FollowedNs, (ulong)voter.LeaseEndNs);
             if (echoes[i] != 0) _fresh.Add(voters[i].Replica);
         }
 
-        return (long)Quorum.MajorityValue(echoes[..voters.Length]);
+        return new((long)Quorum.MajorityValue(echoes), (long)Quorum.MajorityValue(leaseEnds));
     }
 
-    private long EchoedNs(NodeId node, PartitionId partition, long now) =>
-        peers.TryGetValue(node, out var peer) && !peer.Exceptions.Contains(partition) && now - peer.EchoedNs < _maxEchoAgeNs
-        && peer.EchoedNs >= leaders.OwnSinceNs(partition) ? peer.EchoedNs : 0;
+    private Support SupportOf(NodeId node, PartitionId partition, long now)
+    {
+        if (node == context.Self) return new(now, now + ReadLease.LengthNs(NodeOptions.MaxPromiseMs));
+        var claimedNs = leaders.OwnSinceNs(partition);
+        if (!peers.TryGetValue(node, out var peer) || peer.Exceptions.Contains(partition)
+            || now - peer.EchoedNs >= _maxEchoAgeNs || peer.EchoedNs < claimedNs) return default;
+
+        // A heartbeat that left just before the claim may have the same time.
+        return new(peer.EchoedNs, peer.EchoedNs > claimedNs ? peer.EchoedNs + ReadLease.LengthNs(peer.PromiseMs) : 0);
+    }
+
+    /// <summary>What a voter, or a majority of voters, has told this leader.</summary>
+    /// <param name="FollowedNs">Until when it certainly followed. 0 if it does not follow now.</param>
+    /// <param name="LeaseEndNs">Until when it certainly elects no other leader.</param>
+    private readonly record struct Support(long FollowedNs, long LeaseEndNs);
 }

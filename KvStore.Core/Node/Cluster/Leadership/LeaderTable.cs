@@ -41,6 +41,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
             var claims = seen.Role == RaftRole.Leader && !DiskHangs(status, stallNs)
                 && !context.Load.ShardHangs(now - held.Shard.LastSliceNs, ShardTimeoutNs);
             if (claims && Own[status.Id.Value].Term != seen.Term) _ownSinceNs[status.Id.Value] = now;
+            if (!claims && !Own[status.Id.Value].IsWithdrawn) status.Lease.End();
             Own.Set(status.Id.Value, claims ? new LeaderClaim(status.Id, seen.Term, seen.LastIndex, seen.Commit) : default);
             if (seen.Role == RaftRole.Leader) _known[status.Id.Value] = new KnownLeader(default, seen.Term, status);
         }

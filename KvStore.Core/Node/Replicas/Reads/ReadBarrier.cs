@@ -29,7 +29,8 @@ public interface IBarrierCompletion
 
 /// <summary>
 /// A read that waits at a replica until it may be answered. A quorum read waits for the confirmation of the leader (ReadIndex: Ongaro's thesis,
-/// section 6.4). Any other read waits for entries that this replica does not have yet.
+/// section 6.4), and so does a default read without a <see cref="ReadLease"/>. Any other read waits for entries that
+/// this replica does not have yet.
 /// </summary>
 public sealed class ReadBarrier
 {
@@ -60,4 +61,7 @@ public sealed class ReadBarrier
     internal ulong Round { get; set; }
 
     internal LogIndex Required { get; set; }
+
+    /// <summary>A time before its round began (ns since boot). 0 if that is not known.</summary>
+    internal long AskedNs { get; set; }
 }

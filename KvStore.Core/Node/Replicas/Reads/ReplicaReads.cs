@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Replicas.Reads;
 /// When a read arrives, it notes the index that it must see. Then it needs a confirmation of leadership that began after that, in a term in which the
 /// leader has committed an entry (Ongaro's thesis, section 6.4). One round of confirmations serves every read that waited when it began.
 /// </remarks>
-internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites writes)
+internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites writes, ReadLease lease)
 {
     private readonly Queue<ReadBarrier> _beforeRound = new();
     private readonly Queue<ReadBarrier> _inRound = new();
@@ -23,7 +23,11 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
 
     public bool IsEmpty => _beforeRound.Count + _inRound.Count + _confirmed.Count + _unapplied.Count == 0;
 
-    public void Add(ReadBarrier read)
+    /// <summary>Called whenever Raft may have changed, and before its messages leave.</summary>
+    public void TrackLease() => lease.Track(raft.Term, raft.KeepsLeading ? raft.Configuration : null);
+
+    /// <param name="nowNs">The time of the slice (ns since boot).</param>
+    public void Add(ReadBarrier read, long nowNs = 0)
     {
         // A confirmation in a later term proves nothing: another leader may have come between.
         var isOtherTerm = read.ConfirmsTerm is { } term && term != raft.Term;
@@ -53,7 +57,10 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
             return;
         }
 
-        read.Required = LogIndex.Max(raft.Commit, writes.NewestAcknowledged);
+        // A default read finds the uncommitted fast writes in the overlay.
+        var fastWrites = read.Consistency == ReadConsistency.Default ? default : writes.NewestAcknowledged;
+        read.Required = LogIndex.Max(raft.Commit, fastWrites);
+        read.AskedNs = nowNs;
         _beforeRound.Enqueue(read);
         StartRounds();
     }
@@ -78,7 +85,11 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
     public void OnConfirmed(ulong round)
     {
         _confirmedRound = round;
-        while (_inRound.TryPeek(out var read) && read.Round <= round) _confirmed.Enqueue(_inRound.Dequeue());
+        while (_inRound.TryPeek(out var read) && read.Round <= round)
+        {
+            lease.Confirm(read.AskedNs);
+            _confirmed.Enqueue(_inRound.Dequeue());
+        }
     }
 
     /// <summary>Answers reads that are confirmed, and whose index is applied.</summary>

@@ -34,7 +34,7 @@ internal readonly ref struct CountSizes(SizesRequest request) : IRequest<CountSi
     private sealed class RoutedCount(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, SizesRequest request)
         : ConfirmedRequest(coordinator, context, FrameType.Sizes, body, new PartitionId(request.Partition))
     {
-        protected override ReadConsistency Consistency => ReadConsistency.Local;
+        protected override ReadConsistency Consistency => ReadConsistency.Default;
 
         protected override void OnConfirmed() => ReadOnWorker(() =>
         {

@@ -107,7 +107,7 @@ internal sealed class GatheredGet : ScatterGather
             using var rental = SpareBuffers.Rent(out var body);
             GetRequest.Encode(body, view, places);
             Coordinator.Route(new RequestToNode(Coordinator, ContextOf(part++), FrameType.Get, body.Written, node,
-                isReplaceable: view.Consistency != ReadConsistency.Quorum));
+                isReplaceable: view.Consistency.MayBeStale()));
         }
 
         OnPart();

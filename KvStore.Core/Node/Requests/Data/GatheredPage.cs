@@ -94,7 +94,7 @@ internal sealed class GatheredPage : ScatterGather
 
         _consistency = consistency;
         _error = orphan is not { } partition ? null : ErrorReply.Refusal(
-            consistency == ReadConsistency.Quorum && !Coordinator.MayHavePrimarySoon(partition) ? KvError.NoQuorum : KvError.Unavailable,
+            !consistency.MayBeStale() && !Coordinator.MayHavePrimarySoon(partition) ? KvError.NoQuorum : KvError.Unavailable,
             $"no node can answer for partition {partition} now, and a scan leaves nothing out", isWrite: false);
         if (_error is null) Send(shares);
         else End();
@@ -126,7 +126,7 @@ internal sealed class GatheredPage : ScatterGather
                 Listing = listing,
             }).Encode(body);
             Coordinator.Route(new RequestToNode(
-                Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency != ReadConsistency.Quorum));
+                Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency.MayBeStale()));
         }
     }
 
@@ -254,7 +254,7 @@ internal sealed class GatheredPage : ScatterGather
         More = !cursor.IsEmpty,
         Achieved = shares.Any(share => share.Achieved == ReadConsistency.Nearest)
             ? ReadConsistency.Nearest
-            : _scan.Consistency,
+            : _scan.Consistency.AsAchieved(),
         Detached = shares.Any(share => share.Detached),
         StalenessMs = shares.Any(share => share.StalenessMs is null) ? null : shares.Max(share => share.StalenessMs),
         Served = [.. shares.SelectMany(share => share.Served).DistinctBy(server => server.Node)],

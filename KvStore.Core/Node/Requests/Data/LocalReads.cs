@@ -82,11 +82,11 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
     /// <summary>
     /// Whether this node may answer a read at once. A local one needs a leader that knows of everything acknowledged before it was elected:
-    /// until then it may be as old as any replica.
+    /// until then it may be as old as any replica. A default read also needs the leader's lease.
     /// </summary>
     public bool CanAnswer(ReadConsistency consistency, PartitionId partition, in WireRevision atLeast) =>
         replicaMap.Find(partition) is { } held && MayAnswer(held)
-        && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
+        && (consistency == ReadConsistency.Nearest || LeadsEnough(held.Status, consistency))
         && (IsDetached(atLeast)
             ? held.Store.Overlay.ShowsDetached && atLeast.Node == context.Self.Value
             : atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
@@ -147,7 +147,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     public PinnedRead Pin(PartitionId partition, ReadConsistency consistency, in WireRevision atLeast)
     {
         var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
-        var baseNs = BaseNs(partition);
+        var baseNs = BaseNs(partition, consistency);
         var view = Pin(replicaMap.Readable(partition));
         var nowMs = context.Clock.ExpiryNowMs(view.LogTime);
         return new PinnedRead(view.Context, partition, consistency, baseNs, nowMs, isMerged || Shows(view, atLeast));
@@ -175,7 +175,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         out int largeBytes)
     {
         largeBytes = 0;
-        var baseNs = BaseNs(partition);
+        var baseNs = BaseNs(partition, consistency);
         using var view = Pin(replicaMap.Readable(partition));
         if (MustShow(atLeast, consistency) && !Shows(view, atLeast)) return false;
         var lookup = view.FindInMemory(key, ShowsOverlay(consistency), sizesOnly ? 0 : int.MaxValue, out var info, out var value);
@@ -196,6 +196,14 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         if (_isStarting && heartbeats.KnowsWhoIsDown) _isStarting = false;
         return held.HasData && (!_isStarting || held.Status.Role == RaftRole.Leader || held.Status.BaseNs() != 0);
     }
+
+    private bool LeadsEnough(ReplicaStatus status, ReadConsistency consistency) =>
+        (consistency == ReadConsistency.Local
+            || (consistency == ReadConsistency.Default && status.Lease.IsValid(context.NowNs)))
+        && status.Read().HoldsAllAcknowledged;
+
+    private long BaseNs(PartitionId partition, ReadConsistency consistency) =>
+        consistency.MayBeStale() ? BaseNs(partition) : 0;
 
     private static uint OmittedBytes(in ReadView view, Lookup lookup, bool sizesOnly) =>
         sizesOnly && lookup == Lookup.ValueTooLarge ? (uint)view.UnreadBytes : 0;
@@ -224,7 +232,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
         var live = found && !info.IsDead(nowMs);
         if (live && lookup == Lookup.ValueTooLarge && omittedBytes == 0) return ReadEnd.DoesNotFit;
-        var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
+        var (boundMs, detached, isPrimary) = consistency.MayBeStale() ? Origin(partition, baseNs) : (0, false, true);
         var result = new ReadResult
         {
             Found = live,
@@ -232,12 +240,12 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
             ExpiresAtMs = live && info.ExpiresAtMs != 0 ? (ulong)info.ExpiresAtMs : null,
             Lease = live ? info.Lease : 0,
             OmittedBytes = live ? omittedBytes : 0,
-            Achieved = consistency,
+            Achieved = consistency.AsAchieved(),
             ServedBy = context.Self.Value,
             Partition = partition.Value,
-            FromPrimary = isPrimary || consistency == ReadConsistency.Quorum,
-            Detached = detached && consistency != ReadConsistency.Quorum,
-            StalenessMs = consistency == ReadConsistency.Quorum ? 0 : (ulong?)boundMs,
+            FromPrimary = isPrimary,
+            Detached = detached,
+            StalenessMs = (ulong?)boundMs,
         };
         if (live) valueBytes = value.Length;
         GetReply.Append(ref writer, result, live ? value : default);

@@ -52,7 +52,9 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
 
     public override bool NeedsMajority => _consistency == ReadConsistency.Quorum;
 
-    public override bool MayServeWithoutLeader => !NeedsMajority
+    public override KvError WithoutMajority => _consistency.MayBeStale() ? KvError.Unavailable : KvError.NoQuorum;
+
+    public override bool MayServeWithoutLeader => _consistency.MayBeStale()
         && (Coordinator.Reads.Holds(Partition)
             ? Coordinator.Reads.CanAnswer(ReadConsistency.Nearest, Partition, _atLeast)
             : !Coordinator.Reads.NearestHolder(Partition).IsNone);

@@ -83,7 +83,7 @@ internal sealed class ScanShare : IBarrierCompletion
         }
 
         share._left = waiting.Count;
-        var deadlineNs = scan.Consistency == ReadConsistency.Quorum ? context.DeadlineNs : Math.Min(context.DeadlineNs, coordinator.TimeoutEndsNs);
+        var deadlineNs = scan.Consistency.MayBeStale() ? Math.Min(context.DeadlineNs, coordinator.TimeoutEndsNs) : context.DeadlineNs;
         foreach (var partition in waiting)
         {
             var barrier = new ReadBarrier { Partition = partition, DeadlineNs = deadlineNs, Completion = share, Consistency = scan.Consistency };
@@ -232,16 +232,16 @@ internal sealed class ScanShare : IBarrierCompletion
 
     private ScanPage Summary(in PageEnd end)
     {
-        var quorum = _scan.Consistency == ReadConsistency.Quorum;
+        var isCurrent = !_scan.Consistency.MayBeStale();
         return new ScanPage
         {
             Records = [],
             More = end.More,
             Cursor = end.Cursor,
             IsTooLarge = end.IsTooLarge,
-            Achieved = _scan.Consistency,
-            Detached = _isDetached && !quorum,
-            StalenessMs = quorum ? 0 : (ulong?)Staleness.BoundMs(_oldestBaseNs, _coordinator.ThisNode.Clock.BootTimeNs),
+            Achieved = _scan.Consistency.AsAchieved(),
+            Detached = _isDetached && !isCurrent,
+            StalenessMs = isCurrent ? 0 : (ulong?)Staleness.BoundMs(_oldestBaseNs, _coordinator.ThisNode.Clock.BootTimeNs),
             Served = [new ScanServer(_coordinator.ThisNode.Self.Value, _served)],
         };
     }

@@ -118,6 +118,9 @@ internal abstract class RoutedRequest
     /// <summary>Needs two of three replicas: a strong write or a quorum read.</summary>
     public abstract bool NeedsMajority { get; }
 
+    /// <summary>Its error if a majority of the replicas cannot be reached.</summary>
+    public virtual KvError WithoutMajority => NeedsMajority ? KvError.NoQuorum : KvError.Unavailable;
+
     /// <summary>Waits, until its deadline, for a node that can answer; otherwise it is refused at once when there is none.</summary>
     public virtual bool MayWait => true;
 
@@ -185,6 +188,8 @@ internal abstract class RoutedRequest
             var buffer = SpareBuffers.Rent();
             ForwardCodec.WriteAuthor(buffer, Author ?? FlowAuthor);
             ForwardCodec.WriteRequest(buffer, to, Type, DeadlineNs - nowNs, Client, _body.Span);
+            if (!Coordinator.KnowsDefaultReads(to))
+                ConsistencyNames.ReplaceDefault(Type, buffer.From(buffer.Length - _body.Length));
             var sent = sender.Send(next, PeerFrame.Forward, id, buffer, Client) == KvError.None;
             SpareBuffers.Return(buffer);
             if (sent) RoutedNs = nowNs;

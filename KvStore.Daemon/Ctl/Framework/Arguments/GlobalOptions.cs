@@ -34,7 +34,8 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _consistency = Symbols.Text(
         "--consistency", "fast|strong",
-        $"defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; unset: --strong and --local (env {ConsistencyVariable})");
+        "defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; "
+        + $"unset: --strong, and reads that are never stale (env {ConsistencyVariable})");
 
     private readonly Option<bool> _noColor = Symbols.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 
@@ -75,7 +76,12 @@ internal sealed class GlobalOptions
             Json = parse.GetValue(_json),
             Timeout = parse.GetValue(_timeout) ?? s_defaultTimeout,
             Write = consistency == "fast" ? WriteMode.Fast : WriteMode.Strong,
-            Read = consistency == "strong" ? ReadConsistency.Quorum : ReadConsistency.Local,
+            Read = consistency switch
+            {
+                "strong" => ReadConsistency.Quorum,
+                "fast" => ReadConsistency.Local,
+                _ => ReadConsistency.Default,
+            },
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
             Insists = Doubt.IsOverruledBy(parse),

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Framework.Arguments;
@@ -6,10 +7,10 @@ namespace KvStore.Daemon.Ctl.Framework.Arguments;
 /// <summary>--quorum, --local and --nearest, which all reading commands share.</summary>
 internal sealed class ReadModeOptions
 {
-    public Option<bool> Quorum { get; } = Symbols.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
+    public Option<bool> Quorum { get; } = Symbols.Flag("--quorum", "confirm each read with a majority, so that it depends on no clock");
 
     public Option<bool> Local { get; } =
-        Symbols.Flag("--local", "read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)");
+        Symbols.Flag("--local", "also answer in an outage, from the primary or else from another replica; may be stale");
 
     public Option<bool> Nearest { get; } = Symbols.Flag("--nearest", "read from any replica: cheapest, but may be stale");
 
@@ -20,6 +21,12 @@ internal sealed class ReadModeOptions
         requested != ReadConsistency.Local || achieved != ReadConsistency.Nearest ? null
         : stalenessMs is { } ms ? $"the primary cannot be reached, so another replica answered: writes of the last {ms} ms may be missing"
         : "the primary cannot be reached, so another replica answered: its data may be stale";
+
+    /// <summary>Tells the user of a default read that has failed how to get an answer.</summary>
+    public static RequestError Advised(RequestError error, ReadConsistency requested) =>
+        requested == ReadConsistency.Default && error.Code is KvError.Unavailable or KvError.DeadlineExceeded
+            ? error with { Advice = "'kvctl cluster status' says what is wrong; --local accepts data that may be stale" }
+            : error;
 
     public ReadConsistency Consistency(ParseResult parse, ReadConsistency otherwise)
     {

@@ -130,7 +130,15 @@ internal static partial class KeyPrefix
 
     private static async Task<byte[]?> FirstKeyAsync(KvClient client, byte[] prefix, byte[] start, CtlContext context)
     {
-        var request = new ScanRequest { Prefix = prefix, Start = start, KeysOnly = true, LimitRecords = 1 };
+        // The command may be a fast write on a node that is cut off.
+        var request = new ScanRequest
+        {
+            Consistency = ReadConsistency.Local,
+            Prefix = prefix,
+            Start = start,
+            KeysOnly = true,
+            LimitRecords = 1,
+        };
         return await context.ScanAsync(client, request).SelectMany(page => page.Records)
             .Select(record => record.Key.ToArray()).FirstOrDefaultAsync(context.Interrupted);
     }

@@ -8,9 +8,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.ReadsAndWrites;
 
-/// <summary>Reads that name no consistency: the primary answers through any node, and another replica answers soon after the primary fails.</summary>
+/// <summary>Local reads: the primary answers through any node, and another replica answers soon after the primary fails.</summary>
 [TestFixture]
-internal sealed class DefaultReadTests
+internal sealed class LocalReadTests
 {
     private const long Millisecond = 1_000_000;
     private const string Key = "key";
