@@ -9,6 +9,7 @@ using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
@@ -73,7 +74,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _context = ContextOf(seams, options, identity, self, topology);
         _feeds = new FeedTable(_context, firstId: new Prng(identity.Incarnation ^ identity.Boot).NextUInt64());
         _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, _feeds, number))];
-        _replicaMap = new ReplicaMap(_shards, topology.PartitionCount);
+        _replicaMap = new ReplicaMap(_shards, topology.PartitionCount, new VotePromises(_context));
         var events = new StorageEvents(_context, _replicaMap, seams.Fatal);
         var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, events);
         (_storage, _wal, WalReport) = (data.Storage, data.Log, data.Report);
@@ -388,7 +389,6 @@ public sealed class KvNode : IPeerListener, IDisposable
             Topology = topology,
             Clock = time,
             Hlc = new HybridClock(time, self),
-            Promises = new VotePromises(options, topology, self, time),
             Scheduler = seams.Scheduler,
             ColdReads = new WorkerPool(seams.Scheduler, "cold-reads", threads: 2),
             LargeEntries = new WorkerPool(seams.Scheduler, "large-entries", threads: 1),

@@ -62,7 +62,8 @@ internal sealed class ApplyQueueTests
         change.IsDone.ShouldBeFalse(change.ToString());
         cluster.Await(cluster.Delete(leader, cold, WriteMode.Fast)).Error!.Outcome.ShouldBe(Outcome.NotApplied);
         cluster.Await(cluster.Get(leader, cold, ReadConsistency.Nearest)).Error!.Code.ShouldBe(KvError.Internal);
-        cluster.Await(cluster.Send(leader, FrameType.Scan, Encoded(new ScanRequest { LimitRecords = 10 }.Encode))).Error!.Code.ShouldBe(KvError.Internal);
+        var scan = new ScanRequest { Consistency = ReadConsistency.Local, LimitRecords = 10 };
+        cluster.Await(cluster.Send(leader, FrameType.Scan, Encoded(scan.Encode))).Error!.Code.ShouldBe(KvError.Internal);
         cluster[leader].HaltedCount.ShouldBe(0);
         cluster.DiskOf(leader).Fault = null;
         cluster.Await(change, 1_000).Type.ShouldBe(FrameType.WriteReply);

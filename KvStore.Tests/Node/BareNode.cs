@@ -13,7 +13,6 @@ internal static class BareNode
         Topology = null!,
         Clock = clock!,
         Hlc = null!,
-        Promises = null!,
         Scheduler = scheduler!,
         ColdReads = null!,
         LargeEntries = null!,

@@ -14,7 +14,7 @@ public sealed class ReplicaMapTests
     public void A_view_of_a_replica_that_closed_meanwhile_is_not_used()
     {
         var replica = new LocalReplica(ReplicaId.None, null!, null!, new ReplicaStatus(new PartitionId(1)));
-        var replicaMap = new ReplicaMap([], 2);
+        var replicaMap = new ReplicaMap([], 2, promises: null!);
         replicaMap.Add(replica);
         var pinned = new MemoryStream();
         replicaMap.StillHeld(replica, pinned).ShouldBeSameAs(pinned);
@@ -30,7 +30,7 @@ public sealed class ReplicaMapTests
     public void A_learner_is_not_read()
     {
         var replica = new LocalReplica(ReplicaId.None, null!, null!, new ReplicaStatus(new PartitionId(1)));
-        var replicaMap = new ReplicaMap([], 2);
+        var replicaMap = new ReplicaMap([], 2, promises: null!);
         Should.Throw<ReplicaGoneException>(() => replicaMap.Readable(replica.Id));
         replicaMap.Add(replica);
         replicaMap.Readable(replica.Id).ShouldBeSameAs(replica);

@@ -33,6 +33,7 @@ internal sealed class RollingUpgradeTests
                     cluster.WaitUntilWritable();
                     written.AddRange(WriteWithBothClients(released, node, $"step/{written.Count:00}"));
                     StoredValue.Parse(released.Kvctl(node.Endpoint, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
+                    foreach (var asked in cluster.Nodes) CheckDefaultReads(asked, written);
                     released.Kvctl(node.Endpoint, "cluster", "status", "--json").Json.GetProperty("nodes")
                         .EnumerateArray().ShouldAllBe(member => member.GetProperty("reachable").GetBoolean());
 
@@ -64,6 +65,15 @@ internal sealed class RollingUpgradeTests
         cluster.Restart(cluster["n3"], released.Program);
         cluster.WaitUntilWritable();
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
+    }
+
+    /// <summary>The node that is asked, and each primary, may be of either release.</summary>
+    private static void CheckDefaultReads(KvdProcess node, List<StoredValue> written)
+    {
+        StoredValue.Parse(Kvctl.Run(node.Endpoint, "scan", "step/", "--json").Out).ShouldBe(written);
+        Kvctl.Run(node.Endpoint, "get", "step/00/b").Out.ShouldBe("small\n");
+        Kvctl.Run(node.Endpoint, "get", "step/00/b", "x", "y", "z", "--default", "none").Out
+            .ShouldBe("small\nnone\nnone\nnone\n");
     }
 
     private static int LevelOf(KvdCluster cluster) =>

@@ -215,7 +215,7 @@ internal sealed class ReplicaLifecycle(
             MaxStaleReplayBytes = () => Math.Max(MaxReplayBytes, store.EstimateBytes() / StaleReplayDivisor),
             PreVoteTimeoutMs = PreVoteTimeoutMs,
             AppliesUnsynced = group => !QuorumZones.MayLieInOneOtherZone(context.Topology, context.Self, group),
-            Promise = context.Promises.Of(status),
+            Promise = replicaMap.Promises.Of(status),
         };
         var raft = recovery.Finish(options, replica, RaftConfiguration.Decode(store.Configuration), random.Fork());
         var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, status);

@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -25,7 +26,7 @@ internal sealed class ReplicaGoneException(PartitionId partition) : Exception($"
 /// The replicas that this node holds. Replicas open and close while the node runs. So a caller that needs several of them takes <see cref="All"/> once, which
 /// is immutable. Any thread.
 /// </summary>
-internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount)
+internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount, VotePromises promises)
 {
     private readonly Lock _gate = new();
     private int _closing;
@@ -34,6 +35,8 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
     private sealed record MapVersion(LocalReplica?[] ByPartition, LocalReplica[] All);
 
     public RecentRepairs Repairs { get; } = new();
+
+    public VotePromises Promises => promises;
 
     public IReadOnlyList<Shard> Shards => shards;
 

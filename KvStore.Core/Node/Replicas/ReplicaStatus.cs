@@ -116,10 +116,7 @@ public sealed class ReplicaStatus(PartitionId id)
 
     internal ReadLease Lease { get; } = new();
 
-    /// <summary>
-    /// The last term in which it has voted, known before that term is published. Only
-    /// <see cref="Cluster.Leadership.VotePromises"/> uses it, under its lock.
-    /// </summary>
+    /// <summary>The last term in which it has voted. Only <see cref="VotePromises"/> uses it, under its lock.</summary>
     internal Term VotedTerm { get; set; }
 
     internal SystemUsage Usage { get; } = new();

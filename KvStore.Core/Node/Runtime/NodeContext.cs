@@ -1,5 +1,4 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -33,8 +32,6 @@ internal sealed class NodeContext
     public required ClusterTime Clock { get; init; }
 
     public required HybridClock Hlc { get; init; }
-
-    public required VotePromises Promises { get; init; }
 
     public required IScheduler Scheduler { get; init; }
 

@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class ReadLeaseBugs
 {
     private const string Lease = "KvStore.Core/Node/Replicas/Reads/ReadLease.cs";
-    private const string Promises = "KvStore.Core/Node/Cluster/Leadership/VotePromises.cs";
+    private const string Promises = "KvStore.Core/Node/Replicas/Reads/VotePromises.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -15,7 +15,8 @@ internal static class ReadLeaseBugs
         },
         new("read-lease-survives-handover", "a primary ends its read lease before it hands over",
             new PlantedEdit(
-                "KvStore.Core/Node/Replicas/Reads/ReplicaReads.cs", "raft.KeepsLeading", "raft.Role == RaftRole.Leader"),
+                "KvStore.Core/Node/Replicas/Reads/ReplicaReads.cs",
+                "raft.KeepsLeading", "raft.Role == RaftRole.Leader"),
             new PlantedEdit("KvStore.Core/Node/Replicas/ReplicaStatus.cs", "!IsTransferring", "true"))
         {
             Story = "ReadLeaseTests.A_handover",

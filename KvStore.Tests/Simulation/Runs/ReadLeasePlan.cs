@@ -26,7 +26,11 @@ internal static class ReadLeasePlan
     {
         List<Fault> faults = [];
         for (var node = 1; node <= scenario.Nodes; node++)
-            faults.Add(new Fault(0, scenario.DurationMs, FaultKind.Drift, node, Amount: (random.Next(3) - 1) * MaxDriftPpm));
+        {
+            var driftPpm = (random.Next(3) - 1) * MaxDriftPpm;
+            faults.Add(new Fault(0, scenario.DurationMs, FaultKind.Drift, node, Amount: driftPpm));
+        }
+
         for (var atMs = random.Next(2_000, 4_000); atMs < scenario.DurationMs; atMs += random.Next(200, 5_000))
             faults.Add(Draw(random, atMs, scenario.Nodes));
         return scenario with
@@ -38,14 +42,15 @@ internal static class ReadLeasePlan
             ValueBytes = 40,
             Operations =
             [
-                Operation.StrongPut, Operation.StrongPut, Operation.FastPut, Operation.StrongDelete, Operation.QuorumGet,
-                Operation.LocalGet, Operation.LocalGet, Operation.LocalGet, Operation.LocalGetOfMany, Operation.LocalScan,
+                Operation.StrongPut, Operation.StrongPut, Operation.FastPut, Operation.StrongDelete,
+                Operation.QuorumGet, Operation.LocalGet, Operation.LocalGet, Operation.LocalGet,
+                Operation.LocalGetOfMany, Operation.LocalScan,
             ],
             Faults = [.. faults],
         };
     }
 
-    /// <summary>In a third of the seeds, one node acts as release 0.7 does. In another third, it has a short timeout.</summary>
+    /// <summary>In a third of the seeds, one node acts as release 0.7. In another, its timeout is short.</summary>
     public static NodeOptions OptionsOf(Scenario scenario, int host) => (scenario.Seed % 3, host) switch
     {
         (1, 1) => scenario.Options with { FeatureLevel = FeatureLevel.ReadLeases - 1 },

@@ -70,6 +70,9 @@ internal sealed class HeartbeatReceiver(
         }
     }
 
+    private static IEnumerable<(ushort, Term)> TermsOf(PeerClaims claims) =>
+        claims.Partitions.Select(partition => (partition, claims[partition].Term));
+
     /// <summary>Passes halted replicas to their leaders on this node, which must repair them.</summary>
     private void ReportHalts(NodeId from, Heartbeat heartbeat)
     {
@@ -92,7 +95,7 @@ internal sealed class HeartbeatReceiver(
         peer.ArrivedNs = arrivedNs;
         if (!knowsList) return;
         peer.ListNs = Math.Max(peer.ListNs, arrivedNs);
-        context.Promises.OnClaims(peer);
+        if (!knewList) replicaMap.Promises.Inherit(peer.Id, TermsOf(peer.Claims));
         leaders.ApplyClaims(peer, echoNs);
         if (!knewList) leaders.CampaignWhereLeaderless();
     }

@@ -3,6 +3,7 @@ using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
@@ -65,9 +66,20 @@ internal sealed class HeartbeatSender(
         _heartbeat.Changes.Clear();
         _heartbeat.Exceptions.Clear();
         own.CopyChangesSince(peer.ConfirmedByPeer, _heartbeat.Changes);
-        context.Promises.Give(peer, replicaMap, _heartbeat.Exceptions);
+        PromiseClaims(peer, _heartbeat.Exceptions);
         _buffer.Clear();
         _heartbeat.Encode(_buffer);
         context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Heartbeat, 0, _buffer.Written);
+    }
+
+    /// <summary>The echo promises each of the peer's claims that is no exception.</summary>
+    private void PromiseClaims(PeerState peer, List<ClaimException> exceptions)
+    {
+        foreach (var partition in peer.Claims.Partitions)
+        {
+            var (id, claimed) = (new PartitionId(partition), peer.Claims[partition].Term);
+            var term = replicaMap.Promises.Give(partition, peer.Id, claimed, peer.ArrivedNs, replicaMap.Find(id)?.Status);
+            if (term != claimed) exceptions.Add(new ClaimException(id, term));
+        }
     }
 }

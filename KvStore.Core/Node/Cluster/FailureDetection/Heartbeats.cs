@@ -21,7 +21,7 @@ namespace KvStore.Core.Node.Cluster.FailureDetection;
 /// <see cref="LeaderTable"/> tells the local replica to campaign. The <see cref="LeaderBalancer"/> staggers the replicas' campaigns by health and preference,
 /// so that they rarely split the vote. The election itself is ordinary Raft with pre-vote. In the other direction, an echo confirms that the peer follows this
 /// node's claims, and a leader without echoes from a majority steps down (<see cref="CheckQuorum"/>). An echo
-/// also promises the leader that the peer will not vote for a while (<see cref="VotePromises"/>).
+/// also promises the leader that the peer will not vote for a while (<see cref="Replicas.Reads.VotePromises"/>).
 ///
 /// All this runs on a dedicated thread, so a busy shard does not make the node look dead. Shards are only told about changes. The same thread runs the timers
 /// of <see cref="NodeServices"/>.
@@ -129,7 +129,7 @@ internal sealed class Heartbeats : IDisposable
     {
         if (!_peers.TryGetValue(from, out var peer)) return;
         TakeDeferred(peer);
-        _context.Promises.OnGoodbye(peer);
+        foreach (var partition in peer.AppliedClaims) _replicaMap.Promises.Release(partition, from);
         peer.SetLastContact(0);
         _failureDetector.Check(peer, _context.Clock.BootTimeNs);
     }));

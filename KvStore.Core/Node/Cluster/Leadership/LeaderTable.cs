@@ -59,7 +59,12 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     public void ApplyClaims(PeerState peer, long echoNs)
     {
         foreach (var i in peer.AppliedClaims)
-            if (peer.Claims[i].IsWithdrawn && _known[i].Node == peer.Id) DropClaim(i);
+        {
+            if (!peer.Claims[i].IsWithdrawn) continue;
+            replicaMap.Promises.Release(i, peer.Id);
+            if (_known[i].Node == peer.Id) DropClaim(i);
+        }
+
         peer.AppliedClaims = peer.Claims.Partitions;
         foreach (var i in peer.Claims.Partitions)
         {

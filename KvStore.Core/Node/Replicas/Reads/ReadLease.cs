@@ -23,7 +23,7 @@ internal sealed class ReadLease
     /// <summary>0 until a round has confirmed the present run of promises.</summary>
     private long _endNs;
 
-    /// <summary>The part of a promise on which a leader counts. Its clock may be 10 % slow, and the other 10 % fast.</summary>
+    /// <summary>The part of a promise that counts. This clock may be 10 % slow, and the other 10 % fast.</summary>
     public static long LengthNs(int promiseMs) => promiseMs * 800_000L;
 
     /// <summary>Read the clock after the request has arrived, and the replica's state after this call.</summary>
@@ -49,7 +49,8 @@ internal sealed class ReadLease
     {
         lock (_gate)
         {
-            if (term != _term || !ReferenceEquals(group, _group) || untilNs <= Math.Max(nowNs, _promisedUntilNs)) return;
+            if (term != _term || !ReferenceEquals(group, _group)) return;
+            if (untilNs <= Math.Max(nowNs, _promisedUntilNs)) return;
             if (nowNs >= _promisedUntilNs)
             {
                 Break();

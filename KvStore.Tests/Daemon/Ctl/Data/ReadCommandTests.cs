@@ -81,7 +81,8 @@ public sealed class ReadCommandTests
         (await CtlRun.AtAsync(node, "get", "nope", "nope2")).Code.ShouldBe(ExitCode.NotFound);
     }
 
-    [TestCase("", ReadConsistency.Local)]
+    [TestCase("", ReadConsistency.Default)]
+    [TestCase("--local", ReadConsistency.Local)]
     [TestCase("--quorum", ReadConsistency.Quorum)]
     [TestCase("--nearest", ReadConsistency.Nearest)]
     [TestCase("--consistency=fast", ReadConsistency.Local)]
@@ -101,7 +102,7 @@ public sealed class ReadCommandTests
         await using var node = new ScriptedNode();
         var answer = Samples.LocalRead with { Achieved = ReadConsistency.Nearest, StalenessMs = 1_200 };
         node.On(FrameType.Get, _ => ScriptedReply.Of(FrameType.GetReply, output => GetReply.Encode(output, [answer])));
-        (await CtlRun.AtAsync(node, "get", "a"))
+        (await CtlRun.AtAsync(node, "get", "a", "--local"))
             .Error.ShouldBe("kvctl: a: the primary cannot be reached, so another replica answered: writes of the last 1200 ms may be missing\n");
         (await CtlRun.AtAsync(node, "get", "a", "--nearest")).Error.ShouldBeEmpty();
         (await CtlRun.AtAsync(node, "get", "a", "--json")).Error.ShouldBeEmpty();
@@ -185,7 +186,7 @@ public sealed class ReadCommandTests
             };
             return ScriptedReply.Of(FrameType.ScanReply, output => ScanReply.Encode(output, page));
         });
-        (await CtlRun.AtAsync(node, "scan")).Error.ShouldContain("writes of the last 1200 ms may be missing");
+        (await CtlRun.AtAsync(node, "scan", "--local")).Error.ShouldContain("writes of the last 1200 ms may be missing");
     }
 
     [Test]

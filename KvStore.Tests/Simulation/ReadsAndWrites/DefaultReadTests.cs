@@ -8,24 +8,26 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.ReadsAndWrites;
 
-/// <summary>Local reads: the primary answers through any node, and another replica answers soon after the primary fails.</summary>
+/// <summary>Default and local reads: the primary answers through any node. If it fails, another replica answers a local read.</summary>
 [TestFixture]
-internal sealed class LocalReadTests
+internal sealed class DefaultReadTests
 {
     private const long Millisecond = 1_000_000;
     private const string Key = "key";
 
-    [TestCase(3, WriteMode.Strong)]
-    [TestCase(3, WriteMode.Fast)]
-    [TestCase(5, WriteMode.Strong)]
-    public void Show_what_was_put_through_any_node(int nodes, WriteMode mode)
+    [TestCase(3, WriteMode.Strong, ReadConsistency.Local)]
+    [TestCase(3, WriteMode.Fast, ReadConsistency.Local)]
+    [TestCase(5, WriteMode.Strong, ReadConsistency.Local)]
+    [TestCase(3, WriteMode.Fast, ReadConsistency.Default)]
+    [TestCase(5, WriteMode.Strong, ReadConsistency.Default)]
+    public void Show_what_was_put_through_any_node(int nodes, WriteMode mode, ReadConsistency consistency)
     {
         using var cluster = new SimCluster(1, nodes).Led();
         for (var i = 0; i < 1_000; i++)
         {
             var key = $"k{i % 50}";
             cluster.Await(cluster.Put(1 + (i % nodes), key, $"{i}", mode)).Type.ShouldBe(FrameType.WriteReply);
-            var read = Read(cluster, 1 + (i * 7 / 3 % nodes), key);
+            var read = Read(cluster, 1 + (i * 7 / 3 % nodes), key, consistency);
             (read.Value, read.Achieved, read.FromPrimary).ShouldBe(($"{i}", ReadConsistency.Local, true));
         }
     }
@@ -128,6 +130,7 @@ internal sealed class LocalReadTests
         (read.Found, read.Achieved, read.Detached).ShouldBe((true, ReadConsistency.Nearest, true));
     }
 
+    [TestCase(ReadConsistency.Default)]
     [TestCase(ReadConsistency.Local)]
     [TestCase(ReadConsistency.Quorum)]
     public void Scans_show_what_was_put_while_leadership_is_handed_over(ReadConsistency consistency)
@@ -138,7 +141,7 @@ internal sealed class LocalReadTests
             if (i % 100 == 50) cluster[1 + (i / 100)].HandOver();
             cluster.Await(cluster.Put(1 + (i % 3), $"k{i % 50}", $"{i}")).Type.ShouldBe(FrameType.WriteReply);
             var page = Scan(cluster, 1 + (i * 7 / 3 % 3), consistency);
-            page.Achieved.ShouldBe(consistency);
+            page.Achieved.ShouldBe(consistency == ReadConsistency.Default ? ReadConsistency.Local : consistency);
             page.Records.Single(r => r.Key.Span.SequenceEqual(System.Text.Encoding.UTF8.GetBytes($"k{i % 50}"))).Value.ToArray()
                 .ShouldBe(System.Text.Encoding.UTF8.GetBytes($"{i}"));
         }
@@ -168,9 +171,10 @@ internal sealed class LocalReadTests
 
     private static SimCluster Settled(int seed) => new SimCluster((ulong)seed).Led(12_000 * Millisecond);
 
-    private static (string? Value, ReadConsistency Achieved, ushort ServedBy, bool FromPrimary) Read(SimCluster cluster, int node, string key)
+    private static (string? Value, ReadConsistency Achieved, ushort ServedBy, bool FromPrimary) Read(
+        SimCluster cluster, int node, string key, ReadConsistency consistency = ReadConsistency.Local)
     {
-        var reply = cluster.Await(cluster.Get(node, key, ReadConsistency.Local));
+        var reply = cluster.Await(cluster.Get(node, key, consistency));
         reply.Type.ShouldBe(FrameType.GetReply, $"{reply}");
         var read = GetReply.DecodeSingle(reply.Body);
         return (reply.Value, read.Achieved, read.ServedBy, read.FromPrimary);
