@@ -1,5 +1,5 @@
-using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;

@@ -140,7 +140,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             '--trace:show the latency breakdown of a put, get, delete or add'
             ) ;;
@@ -165,12 +165,12 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'get') asks=keys offers=(
-            '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
+            '--quorum:confirm each read with a majority, so that it depends on no clock'
+            '--local:also answer in an outage, from the primary or else from another replica; may be stale'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--at-least:read your write\: return data no older than this revision'
             '--at:read from the key'\''s history, at a time, an age or a revision; under {etcd} also at an etcd revision. Implies --quorum'
@@ -184,7 +184,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'delete') asks=keys offers=(
@@ -205,7 +205,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'add') asks=keys offers=(
@@ -224,7 +224,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'scan') asks=keys offers=(
@@ -234,8 +234,8 @@ _kvctl() {
             '--keys-only:print keys without values'
             '--null:print only keys, NUL-terminated, for xargs -0'
             '--count:print only the number of records'
-            '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
+            '--quorum:confirm each read with a majority, so that it depends on no clock'
+            '--local:also answer in an outage, from the primary or else from another replica; may be stale'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--cursor:continue a scan that stopped at its --limit; repeat its other options'
             '--key-base64:PREFIX, --start and --end are base64-encoded'
@@ -244,7 +244,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'batch') offers=(
@@ -262,7 +262,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'outcome') offers=(
@@ -273,7 +273,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'export') asks=keys offers=(
@@ -286,7 +286,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'import') offers=(
@@ -307,7 +307,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'sync') offers=(
@@ -333,7 +333,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'copy') offers=(
@@ -349,7 +349,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'edit') asks=keys offers=(
@@ -361,7 +361,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history') offers=(
@@ -375,7 +375,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history show') asks=keys offers=(
@@ -389,7 +389,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history list') asks=keys offers=(
@@ -398,7 +398,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history enable') asks=keys offers=(
@@ -412,7 +412,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history disable') asks=keys offers=(
@@ -424,7 +424,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'history purge') asks=keys offers=(
@@ -436,7 +436,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'undo') offers=(
@@ -453,7 +453,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'rollback') asks=keys offers=(
@@ -471,7 +471,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts') offers=(
@@ -484,7 +484,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts list') offers=(
@@ -495,7 +495,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts show') offers=(
@@ -504,7 +504,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts restore') offers=(
@@ -513,7 +513,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts delete') offers=(
@@ -523,7 +523,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'exec') offers=(
@@ -544,7 +544,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'watch') asks=keys offers=(
@@ -560,7 +560,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'services') asks=keys offers=(
@@ -573,7 +573,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'lock') asks=keys offers=(
@@ -587,7 +587,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'register') asks=keys offers=(
@@ -600,7 +600,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'run-once') asks=keys offers=(
@@ -613,7 +613,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster') offers=(
@@ -639,7 +639,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster init') offers=(
@@ -653,7 +653,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster join') offers=(
@@ -664,7 +664,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster invite') offers=(
@@ -675,7 +675,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster replace') asks=nodes offers=(
@@ -686,7 +686,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster leave') asks=nodes offers=(
@@ -697,7 +697,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster rebalance') offers=(
@@ -714,7 +714,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster rebuild') offers=(
@@ -725,7 +725,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster recover') offers=(
@@ -737,7 +737,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster acknowledge') offers=(
@@ -746,7 +746,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster rotate-key') offers=(
@@ -757,7 +757,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster finalize-upgrade') offers=(
@@ -766,7 +766,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster status') offers=(
@@ -777,7 +777,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster ring') offers=(
@@ -786,7 +786,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster members') offers=(
@@ -795,7 +795,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster ca') offers=(
@@ -804,7 +804,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster new-secret') offers=(
@@ -813,7 +813,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster secret') offers=(
@@ -822,7 +822,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op') offers=(
@@ -837,7 +837,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op list') offers=(
@@ -846,7 +846,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op show') offers=(
@@ -855,7 +855,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op wait') offers=(
@@ -864,7 +864,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op cancel') offers=(
@@ -875,7 +875,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op pause') offers=(
@@ -884,7 +884,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op resume') offers=(
@@ -893,7 +893,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node') offers=(
@@ -906,7 +906,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node safe-to-stop') asks=nodes offers=(
@@ -915,7 +915,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node safe-to-wipe') asks=nodes offers=(
@@ -924,7 +924,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node drain') asks=nodes offers=(
@@ -934,7 +934,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node admit') offers=(
@@ -943,7 +943,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot') offers=(
@@ -961,7 +961,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot save') offers=(
@@ -974,7 +974,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot info') offers=(
@@ -984,7 +984,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot verify') offers=(
@@ -994,7 +994,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot restore') offers=(
@@ -1015,7 +1015,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot export') offers=(
@@ -1026,7 +1026,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot drill') offers=(
@@ -1036,7 +1036,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot list') offers=(
@@ -1045,7 +1045,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot copy') offers=(
@@ -1056,7 +1056,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot auto') offers=(
@@ -1066,7 +1066,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token') offers=(
@@ -1081,7 +1081,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token create') offers=(
@@ -1097,7 +1097,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token derive') offers=(
@@ -1109,7 +1109,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token list') offers=(
@@ -1118,7 +1118,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token update') offers=(
@@ -1135,7 +1135,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token rotate') offers=(
@@ -1147,7 +1147,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token revoke') offers=(
@@ -1157,7 +1157,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'explain') asks=keys offers=(
@@ -1167,7 +1167,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'top') offers=(
@@ -1177,7 +1177,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'du') asks=keys offers=(
@@ -1189,7 +1189,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'leases') asks=keys offers=(
@@ -1202,7 +1202,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'doctor') offers=(
@@ -1211,7 +1211,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'check') offers=(
@@ -1221,7 +1221,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'bench') offers=(
@@ -1236,8 +1236,8 @@ _kvctl() {
             '--value-size:value size in bytes (default 256)'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
-            '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
+            '--quorum:confirm each read with a majority, so that it depends on no clock'
+            '--local:also answer in an outage, from the primary or else from another replica; may be stale'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--zipf:Zipf exponent of the key distribution; 0 is uniform (default 0)'
             '--no-fill:do not preload the keys; gets may then miss'
@@ -1246,7 +1246,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'repair') asks=nodes offers=(
@@ -1255,7 +1255,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc') offers=(
@@ -1266,7 +1266,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc why') asks=keys offers=(
@@ -1277,7 +1277,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc forget') offers=(
@@ -1286,7 +1286,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'help') offers=(
@@ -1336,7 +1336,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'version') offers=(
@@ -1345,7 +1345,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'schema') offers=(
@@ -1407,7 +1407,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'completion') offers=(
@@ -1419,7 +1419,7 @@ _kvctl() {
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong, and reads that are never stale (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
     esac
