@@ -7,6 +7,7 @@ using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -212,9 +213,20 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         return ExitCode.Of(error);
     }
 
-    /// <summary>Reads all pages of a scan, and retries each one that fails.</summary>
-    public IAsyncEnumerable<ScanPage> ScanAsync(KvClient client, ScanRequest request, bool prefetches = false) => ScanPages.ReadAsync(
-        request, next => Retry.RunAsync(async _ => await client.ScanPageAsync(next, cancellation: Interrupted), Interrupted), prefetches);
+    /// <summary>Reads all pages of a scan, and retries each one that fails. They may show half a batch.</summary>
+    public IAsyncEnumerable<ScanPage> ScanAsync(KvClient client, ScanRequest request) => ScanPages.ReadAsync(
+        request, next => Retry.RunAsync(async _ => await client.ScanPageAsync(next, cancellation: Interrupted), Interrupted));
+
+    /// <summary>Returns a reader that shows each partition at one moment.</summary>
+    /// <param name="retries">Whether a step that has failed is repeated, as in <see cref="ScanAsync"/>.</param>
+    /// <param name="received">See <see cref="MomentScan.Received"/>.</param>
+    public MomentScan AtOneMoment(KvClient client, ListingMemory memory, bool retries, Action<long>? received = null) =>
+        new(client, memory)
+        {
+            Retry = (step, stop) => retries ? Retry.RunAsync(step, stop) : step(),
+            Received = received,
+            Joining = () => Say("kvctl: a primary cannot be reached, so the records may show half a batch"),
+        };
 
     /// <summary>An error lists the missing nodes by number. Most commands have no other use for the names, so they ask only then.</summary>
     private async Task<NodeNames> AskForNamesAsync()

@@ -76,7 +76,7 @@ internal static class BatchOperations
                     lease = LeaseIds.Parse(JsonFields.Text(field)) ?? throw new FormatException($"\"lease\" must be {LeaseIds.Expected}");
                     break;
                 case "if_absent" or "if_present" or "if_version":
-                    if (ConditionOf(field) is { Kind: not ConditionKind.None } condition) conditions.Add((field.Name, condition));
+                    conditions.Add((field.Name, ConditionOf(field)));
                     break;
                 case "print_old":
                     returnsPrevious = Flag(field);
@@ -128,7 +128,9 @@ internal static class BatchOperations
         "if_version" => Conditions.TryParse(JsonFields.Text(field), out var condition)
             ? condition
             : throw new FormatException($"\"if_version\" must be {Conditions.Expected}"),
-        _ when !Flag(field) => WriteCondition.None,
+        _ when field.Value.ValueKind != JsonValueKind.True => throw new FormatException(
+            $"\"{field.Name}\" must be true: leave it out for no condition, "
+            + $"or use \"{(field.Name == "if_absent" ? "if_present" : "if_absent")}\":true"),
         "if_absent" => WriteCondition.IfAbsent,
         _ => WriteCondition.IfPresent,
     };

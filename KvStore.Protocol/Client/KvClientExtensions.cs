@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Messages;
 using static KvStore.Protocol.Client.KvCancelledException;
 
@@ -98,17 +99,34 @@ public static partial class KvClientExtensions
         return results;
     }
 
-    /// <summary>Reads the records with a prefix, in key order. It fetches the next page when the caller has consumed one.</summary>
+    /// <summary>
+    /// Reads the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment. For any other,
+    /// it fetches the next page when the caller has consumed one.
+    /// </summary>
+    /// <exception cref="KvException">
+    /// <see cref="KvError.TooLarge"/> if the records of a hash tag exceed the default of
+    /// <see cref="WatchOptions.MaxBytes"/>. <see cref="KvClient.ScanAsync"/> reads any number, page by page.
+    /// </exception>
     public static IAsyncEnumerable<ScanRecord> ScanRecordsAsync(this IKvClient client, KvBytes prefix, CancellationToken cancellation = default) =>
         client.ScanRecordsAsync(new ScanRequest { Prefix = prefix.Encode(nameof(prefix)) }, cancellation);
 
-    /// <summary>Reads the records of a range, in key order. The limits of the request apply to each page.</summary>
+    /// <summary>
+    /// Reads the records of a range, in key order. The limits of the request apply to each page. Without a cursor, a
+    /// prefix with a {hash tag} is read at one moment.
+    /// </summary>
+    /// <inheritdoc cref="ScanRecordsAsync(IKvClient, KvBytes, CancellationToken)" path="/exception"/>
     public static async IAsyncEnumerable<ScanRecord> ScanRecordsAsync(
         this IKvClient client, ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
-        var pages = ScanPages.ReadAsync(request, next => Translate(client.ScanPageAsync(next, default, cancellation), cancellation).AsTask());
-        await foreach (var page in pages.ConfigureAwait(false))
-            foreach (var record in page.Records) yield return record;
+        var pages = MomentScan.IsOfOneTag(request)
+            ? TagScan.ReadAsync(client, request, cancellation)
+            : ScanPages.ReadAsync(request, next => client.ScanPageAsync(next, default, cancellation).AsTask());
+        var cursor = pages.GetAsyncEnumerator(cancellation);
+        await using (cursor.ConfigureAwait(false))
+        {
+            while (await Translate(cursor.MoveNextAsync(), cancellation).ConfigureAwait(false))
+                foreach (var record in cursor.Current.Records) yield return record;
+        }
     }
 
     /// <inheritdoc cref="KvClient.WatchAsync"/>

@@ -42,6 +42,10 @@ public sealed partial record ScanRequest
     /// </summary>
     internal ListingFilter? Listing { get; init; }
 
+    /// <summary>Whether a key lies between <see cref="Start"/> and <see cref="End"/>.</summary>
+    internal bool Bounds(ReadOnlySpan<byte> key) =>
+        key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {

@@ -81,6 +81,11 @@ export interface LeaseOptions {
   signal?: AbortSignal;
 }
 
+export interface ScanOptions extends ReadOptions {
+  /** Reads a hash tag page by page, which has no limit of size, and may show half a batch. */
+  paged?: boolean;
+}
+
 export interface LockOptions extends LeaseOptions {
   /** An outage prolongs the wait by up to a second. 0 makes one request, with the usual timeout. */
   waitMs?: number;
@@ -160,8 +165,11 @@ export class Client {
   /** Applies operations atomically. Returns false, and changes nothing, if a condition or a bound fails. */
   batch(operations: readonly Operation[], options?: Abortable): Promise<boolean>;
 
-  /** Yields the records with a prefix, in key order. */
-  scan(prefix: string, options?: ReadOptions): AsyncGenerator<KvdRecord, void>;
+  /**
+   * Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment. Above 256 MiB,
+   * that throws "too_large".
+   */
+  scan(prefix: string, options?: ScanOptions): AsyncGenerator<KvdRecord, void>;
 
   /** Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage. */
   watch(prefix: string, options?: ReadOptions): AsyncGenerator<Records, void>;

@@ -19,8 +19,8 @@ internal sealed class OpenApiSchemas
           "lease": {"type": "string", "description": "a put attaches its key to the lease with this id"},
           "min": {"type": "string", "description": "an integer; an add fails if its sum would be below it"},
           "max": {"type": "string", "description": "an integer; an add fails if its sum would be above it"},
-          "if_absent": {"type": "boolean"},
-          "if_present": {"type": "boolean"},
+          "if_absent": {"type": "boolean", "enum": [true]},
+          "if_present": {"type": "boolean", "enum": [true]},
           "if_version": {"type": "string"},
           "print_old": {"type": "boolean"}}}
         """;

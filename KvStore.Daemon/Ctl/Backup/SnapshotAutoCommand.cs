@@ -42,7 +42,7 @@ internal sealed class SnapshotAutoCommand : CtlCommand
             var save = new AutomaticSave(directory, (int)(parse.GetValue(_keep) ?? UsualKeep), context);
             if (await save.RunAsync() is not { } saved) return ExitCode.ConditionFailed;
             context.Print(saved.Json(), saved.Text(withPause: true));
-            return ExitCode.Done;
+            return SnapshotSaveCommand.StatusOf(saved, CutPolicy.Preferred);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Output;
@@ -35,7 +36,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     }
 
     public override string Details =>
-        "Writes pause briefly, so that all partitions are saved as of one moment. "
+        "Writes pause briefly, so that all partitions are saved as of one moment. If that fails, each is saved at "
+        + "a moment of its own, and the exit status is 10. "
         + "--keep also deletes the --incremental files of each deleted snapshot.";
 
     public override bool NeedsThroughput => true;
@@ -58,6 +60,10 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
     }
 
+    /// <summary>A backup of several moments is kept, because it is better than none. But it is no success.</summary>
+    public static int StatusOf(SnapshotDocument saved, CutPolicy policy) =>
+        saved.End.IsConsistent || policy == CutPolicy.Skipped ? ExitCode.Done : ExitCode.Partial;
+
     private static async Task<int> SaveToFileAsync(string path, CutPolicy policy, CtlContext context)
     {
         if (Path.Exists(path))
@@ -69,7 +75,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         var saved = await save.RunAsync(path, file);
         file.Complete();
         context.Print(saved.Json(), saved.Text(withPause: true));
-        return code;
+        return code == ExitCode.Done ? StatusOf(saved, policy) : code;
     }
 
     private static async Task<int> SaveToDirectoryAsync(string directory, bool isIncremental, long? keep, CutPolicy policy, CtlContext context)
@@ -85,7 +91,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         if (keep is { } most)
             saved = saved with { Deleted = new ChainPruning(saved.File, saved.Head, context.Say).Run((int)most) };
         context.Print(saved.Json(), saved.Text(withPause: true));
-        return ExitCode.Done;
+        return StatusOf(saved, policy);
     }
 
     /// <summary>
@@ -137,7 +143,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
             var saved = await save.RunAsync(context.Streams.Out);
             await context.Streams.Out.FlushAsync(context.Interrupted);
             await context.Streams.Error.WriteAsync(saved.Text(withPause: true));
-            return code;
+            return code == ExitCode.Done ? StatusOf(saved, policy) : code;
         }
         catch (OutputClosedException closed)
         {

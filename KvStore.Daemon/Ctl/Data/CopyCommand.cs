@@ -8,6 +8,7 @@ using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -17,6 +18,7 @@ namespace KvStore.Daemon.Ctl.Data;
 internal sealed class CopyCommand : CtlCommand
 {
     private const int MaxBytes = 64 << 20;
+    private const string TooLargeAdvice = "copy one folder at a time: 'kvctl du' shows their sizes";
 
     private readonly Argument<string> _from = Symbols.Name("FROM", "prefix of the keys to copy");
     private readonly Argument<string> _to = Symbols.Name("TO", "prefix that replaces FROM in each key");
@@ -51,7 +53,9 @@ internal sealed class CopyCommand : CtlCommand
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
         await ClusterSurvey.AwaitMergesAsync(client, context);
-        var source = named.Count > 0 ? ReadAsync(client, named, from, context) : ScanAsync(client, from, context);
+        var memory = new ListingMemory(MomentScan.MaxBytes) { Advice = TooLargeAdvice };
+        var reader = context.AtOneMoment(client, memory, retries: true);
+        var source = named.Count > 0 ? ReadAsync(reader, named, from, context) : ScanAsync(reader, from, context);
         var wanted = await LoadAsync(source, from, to, context);
         RefuseOverlap(wanted, from, to);
 
@@ -77,29 +81,31 @@ internal sealed class CopyCommand : CtlCommand
         ? throw new UsageException("the NAME of --only is empty. Is a variable unset?")
         : [.. from, .. RawArguments.ToBytes(name)];
 
-    private static IAsyncEnumerable<ScanRecord> ScanAsync(KvClient client, byte[] from, CtlContext context)
+    private static IAsyncEnumerable<ScanRecord> ScanAsync(MomentScan reader, byte[] from, CtlContext context)
     {
         var scan = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = from, LimitRecords = Limits.ScanRecords };
-        return context.ScanAsync(client, scan).SelectMany(page => page.Records);
+        return reader.PagesAsync(scan, context.Interrupted).SelectMany(page => page.Records);
     }
 
     /// <summary>Reads the keys of --only. None may be left out, because the user has asked for each.</summary>
     private static async IAsyncEnumerable<ScanRecord> ReadAsync(
-        KvClient client, List<ReadOnlyMemory<byte>> keys, byte[] from, CtlContext context)
+        MomentScan reader, List<ReadOnlyMemory<byte>> keys, byte[] from, CtlContext context)
     {
-        await foreach (var (key, read) in KeyPlan.ReadEachAsync(client, keys, context))
+        foreach (var key in keys)
+            if (RequestFault.OfKey(key.Span) is { } fault) throw new KvException(fault.Code, fault.Message, Outcome.NotApplied);
+        var found = await reader.ListAsync(keys.ConvertAll(MomentListing.RangeOf), context.Interrupted);
+        foreach (var (key, records) in keys.Zip(found))
         {
-            if (read.Error != KvError.None) throw new KvException(read.Error, read.ErrorMessage, Outcome.NotApplied);
             var shown = EscapedText.Shortened(KeyText.Display(key.Span));
-            if (!read.Found)
+            if (records.ToArray() is not [var record])
                 throw Refusal(
                     KvError.NotFound, $"the key '{shown}' does not exist, so nothing was copied",
                     $"each --only takes the exact name of one key, without '{KeyText.Display(from)}'");
-            if (read.Lease != 0)
+            if (record.Lease != 0)
                 throw Refusal(
                     KvError.ConditionFailed, $"the key '{shown}' has a lease, so nothing was copied",
                     "it belongs to a running program: leave it out");
-            yield return new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs);
+            yield return record;
         }
     }
 
@@ -119,7 +125,7 @@ internal sealed class CopyCommand : CtlCommand
         }
         catch (FormatException tooLarge)
         {
-            throw Refusal(KvError.TooLarge, tooLarge.Message, "copy one folder at a time: 'kvctl du' shows their sizes");
+            throw Refusal(KvError.TooLarge, tooLarge.Message, TooLargeAdvice);
         }
 
         if (leased > 0) context.Say($"kvctl: records that are left out for their lease: {HumanText.Count(leased)}");

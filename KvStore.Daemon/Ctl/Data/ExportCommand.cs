@@ -17,8 +17,6 @@ namespace KvStore.Daemon.Ctl.Data;
 /// <summary>`export [PREFIX]`: records as JSON lines or an environment file, in key order.</summary>
 internal sealed class ExportCommand : CtlCommand
 {
-    private const uint PageBytes = 4 << 20;
-
     private readonly Argument<string?> _prefix = Symbols.OptionalOperand("PREFIX", "export only keys with this prefix");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<bool> _local =
@@ -38,7 +36,10 @@ internal sealed class ExportCommand : CtlCommand
         AddOptions(_format, _mapNames, _keyBase64, _local);
     }
 
-    public override string Details => "Records with a lease, such as locks and registrations, are left out, because an import would make them permanent.";
+    public override string Details =>
+        "It shows each partition at one moment, so a large export waits in an encrypted file in TMPDIR or /var/tmp. "
+        + "Records with a lease, such as locks and registrations, are left out, because an import would make them "
+        + "permanent.";
 
     public override bool NeedsThroughput => true;
 
@@ -49,7 +50,7 @@ internal sealed class ExportCommand : CtlCommand
         if (!isEnv && parse.GetValue(_mapNames)) throw new UsageException("--map-names needs --format env");
         var prefix = _keyBase64.Prefix(parse, parse.GetValue(_prefix));
         var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
-        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords };
         try
         {
             var variables = isEnv ? new VariableNames(prefix, parse.GetValue(_mapNames)) : null;
@@ -96,25 +97,27 @@ internal sealed class ExportCommand : CtlCommand
         return ExitCode.Done;
     }
 
-    /// <summary>Hands each record without a lease to <paramref name="take"/>. The next page is prefetched meanwhile.</summary>
+    /// <summary>Hands each record without a lease to <paramref name="take"/>.</summary>
     /// <returns>The weakest consistency of any page, and the number of records that were left out.</returns>
     private static async Task<(ReadConsistency Achieved, long Leased)> ScanAsync(
         KvClient client, ScanRequest request, CtlContext context, Action<ScanRecord> take)
     {
         var achieved = request.Consistency;
         var (bytes, leased) = (0L, 0L);
-        // On a terminal, the printed records already show the progress.
+        using var spool = new RecordSpool(context);
+        var scan = context.AtOneMoment(client, spool.Memory, retries: true, more => Interlocked.Add(ref bytes, more));
+
+        // On a terminal, a bar would get between the records.
         using var progress = context.Streams.OutIsTerminal || context.Settings.Json
             ? null
             : new ProgressBar(context, "exporting", () => (Interlocked.Read(ref bytes), null));
-        await foreach (var page in context.ScanAsync(client, request, prefetches: true))
+        await foreach (var page in scan.PagesAsync(request, context.Interrupted))
         {
             if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
             foreach (var record in page.Records)
             {
                 if (record.Lease != 0) leased++;
                 else take(record);
-                Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
             }
         }
 

@@ -4,7 +4,9 @@ using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
 
@@ -41,6 +43,10 @@ internal sealed class ScanCommand : CtlCommand
         Exclusive(_null, _count);
     }
 
+    public override string Details =>
+        $"Without --limit, a PREFIX with a {{hash tag}} is read at one moment, up to {MomentScan.MaxBytes >> 20} MiB. "
+        + "Other scans print page by page, and may show half a batch.";
+
     private enum Form
     {
         Records,
@@ -64,7 +70,7 @@ internal sealed class ScanCommand : CtlCommand
         try
         {
             await using var client = await context.ConnectAsync();
-            await PrintAsync(client, request, parse.GetValue(_limit) ?? long.MaxValue, form, context);
+            await PrintAsync(client, request, parse.GetValue(_limit), form, context);
             return ExitCode.Done;
         }
         catch (KvException e)
@@ -73,14 +79,31 @@ internal sealed class ScanCommand : CtlCommand
         }
     }
 
-    /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
-    private static async Task PrintAsync(KvClient client, ScanRequest request, long limit, Form form, CtlContext context)
+    /// <summary>Reads a whole hash tag at one moment. Otherwise the next page is prefetched while one is printed.</summary>
+    private static IAsyncEnumerable<ScanPage> PagesAsync(
+        KvClient client, ScanRequest request, long? limit, CtlContext context)
     {
+        if (limit is not null || !MomentScan.IsOfOneTag(request))
+        {
+            return ScanPages.ReadAsync(
+                request, next => client.ScanPageAsync(next, cancellation: context.Interrupted).AsTask(),
+                prefetches: true, limit ?? long.MaxValue);
+        }
+
+        var memory = new ListingMemory(MomentScan.MaxBytes)
+        {
+            Advice = "use 'kvctl export', or read pages with --limit and --cursor, which may show half a batch",
+        };
+        return context.AtOneMoment(client, memory, retries: false)
+            .PagesAsync(request with { LimitRecords = Limits.ScanRecords }, context.Interrupted);
+    }
+
+    private static async Task PrintAsync(KvClient client, ScanRequest request, long? most, Form form, CtlContext context)
+    {
+        var limit = most ?? long.MaxValue;
         var left = limit;
-        var pages = ScanPages.ReadAsync(
-            request, next => client.ScanPageAsync(next, cancellation: context.Interrupted).AsTask(), prefetches: true, limit);
         ScanPage? oldest = null;
-        await foreach (var page in pages)
+        await foreach (var page in PagesAsync(client, request, most, context))
         {
             oldest = Older(oldest, page);
             left -= page.Records.Count;

@@ -25,6 +25,7 @@ internal sealed class GuaranteeTests
     [TestCase("reads_show_acknowledged_writes")]
     [TestCase("one_write_wins_a_revision")]
     [TestCase("a_batch_is_atomic")]
+    [TestCase("a_false_condition_is_an_error")]
     [TestCase("a_lease_takes_its_records_along")]
     [TestCase("a_lock_has_one_holder")]
     [TestCase("any_value_can_be_read")]

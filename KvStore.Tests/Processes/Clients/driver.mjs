@@ -40,7 +40,7 @@ async function call(urls, timeout, method, key, ...rest) {
     case "release": return open.get(key).release();
     case "scan": {
       const records = [];
-      for await (const record of kv.scan(key)) records.push(record);
+      for await (const record of kv.scan(key, { paged: rest[0] })) records.push(record);
       return records;
     }
     case "watch": {

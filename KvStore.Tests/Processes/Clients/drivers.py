@@ -52,7 +52,7 @@ class Blocking:
         if method == "release":
             return self._run(self._open[key].release)
         if method == "scan":
-            records = kv.scan(key)
+            records = kv.scan(key, paged=any(rest))
             return texts(list(iter(lambda: self._next(records), None)))
         if method == "watch":
             watch = self._open.setdefault(key, self._run(lambda: kv.watch(key)))

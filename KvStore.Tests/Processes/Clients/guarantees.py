@@ -80,6 +80,16 @@ def a_batch_is_atomic() -> None:
     through(ALL, check)
 
 
+def a_false_condition_is_an_error() -> None:
+    writer.put(ETCD, "old")
+    for kv, name in itertools.product(NATIVE, ("if_absent", "if_present")):
+        try:
+            kv("batch", [put(ETCD, "new", **{name: False})])
+        except (KvdError, AssertionError) as error:
+            assert "leave it out for no condition" in str(error), kv.name
+        assert HTTP("get", ETCD) == "old", kv.name
+
+
 def a_lease_takes_its_records_along() -> None:
     def check(kv: Interface) -> None:
         kv("register", ETCD + kv.name, 60)
@@ -167,7 +177,8 @@ def batches_stay_whole(tagged: str, count: str, size: str, state: str) -> None:
         least = written
         texts = kv("scan", prefix)
         assert len(texts) == live + 2 and least <= int(texts[0]) <= int(texts[-1])
-        assert texts[0] == texts[-1] or not (kv is GATEWAY or (kv in CLIENTS and fits_page and live < 999))
+        is_whole = (kv is not HTTP and tagged == "tagged") or (kv in CLIENTS and fits_page and live < 999)
+        assert texts[0] == texts[-1] or not is_whole
         if kv is not GATEWAY:
             number_in(kv("get_many", [ends[0], *(f"{prefix}m/{n}{tag}" for n in range(998)), ends[1]]), 1_000)
 

@@ -166,9 +166,9 @@ async function mistakes() {
   ];
   await Promise.all(mistyped.map(call => assert.rejects(call, TypeError)));
   assert.throws(() => new Client(urls, { ca: "ca.pem" }), /not the name of a file/);
-  const warned = once(process, "warning");
-  assert(await kv.batch([{ op: "delete", key: `${prefix}none`, if_present: false }]));
-  assert.match((await warned)[0].message, /no condition/);
+  for (const name of ["if_absent", "if_present"]) {
+    await assert.rejects(kv.batch([{ op: "delete", key: `${prefix}none`, [name]: false }]), /no condition/);
+  }
   await assert.rejects(kv.batch(Array.from({ length: 20 }, (_, n) => ({ op: "delete", key: `k${n}` }))), /hash tag/);
 
   const key = `${prefix}k`;

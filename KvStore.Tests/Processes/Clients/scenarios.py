@@ -11,7 +11,6 @@ import sys
 import threading
 import time
 import traceback
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -253,9 +252,8 @@ def mistakes():
     for call in (lambda: offline.get(["k"]), lambda: offline.get_many("k"), lambda: offline.put("k", "v", "30s"),
                  lambda: offline.watch(None), lambda: offline.register("k", None)):
         assert refusal(TypeError, call)
-    with warnings.catch_warnings(record=True) as caught:
-        assert kv.batch([{"op": "delete", "key": prefix + "none", "if_present": False}])
-    assert "no condition" in str(caught[0].message)
+    for name in "if_absent", "if_present":
+        assert "no condition" in refusal(ValueError, lambda: offline.batch([{"op": "delete", "key": "k", name: False}]))
     assert "hash tag" in refusal(KvdError, lambda: kv.batch([{"op": "delete", "key": f"k{n}"} for n in range(20)]))
 
     for number in range(3):

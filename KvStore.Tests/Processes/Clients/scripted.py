@@ -125,14 +125,38 @@ def check_whole_pages() -> None:
     listing().answer([line(b"a", "a"), line(b"c", "c")], etag=tag(2))
     assert update.result() == ["a", "c"]
 
-    update = begin_watch("large, and an old node")
+    update = begin_watch("large, and a proxy that refuses POST")
     listing(tag(1)).answer([line(b"a", "a")], etag=tag(2), kvd_cursor="next")
-    changes("").refuse(404, "not_found")
-    listing(cursor="next").answer([line(b"z", "z")], etag=tag(3))
-    assert update.result() == ["a", "z"]
-    update = call("watch", "large, and an old node")
-    listing().answer([line(b"a", "a")], etag=tag(4))
-    assert update.result() == ["a"]
+    changes("").answer([], 403)
+    assert "let the proxy pass that route" in str(update.exception(60))
+
+
+def check_scans() -> None:
+    """The scan of a hash tag joins no pages, unless the caller asks for them."""
+    scan = call("scan", "{tag}/")
+    listing().answer([], etag=tag(1), kvd_cursor="next")
+    changes("").answer(news("1", complete=False, reset=True, a="old"))
+    changes("1").answer(news("2", complete=True, reset=False, z="new", a="new"))
+    assert scan.result() == ["new", "new"]
+
+    scan = call("scan", "{tag}/")
+    listing().answer([], etag=tag(1), kvd_cursor="next")
+    changes("").answer([], 403)
+    assert "paged" in str(scan.exception(60))
+
+    scan = call("scan", "{tag}/")
+    listing().answer([], etag=tag(1), kvd_cursor="next")
+    # A key that is written again counts once.
+    for step, key in enumerate("aabcdefghijklmnop"):
+        values = {key: "x" * (16 << 20)}
+        changes(str(step or "")).answer(news(str(step + 1), complete=False, reset=step == 0, **values))
+    assert getattr(scan.exception(60), "code") == "too_large" and "paged" in str(scan.exception())
+
+    for words in ("scan", "{tag}/", True), ("scan", "{}{tag}/"):
+        scan = call(*words)
+        expect("GET /v1/keys").answer([line(b"a", "a")], etag=tag(1), kvd_cursor="next")
+        expect("GET /v1/keys").answer([line(b"z", "z")], etag=tag(2))
+        assert scan.result() == ["a", "z"]
 
 
 def changes(position: str) -> Request:
@@ -142,8 +166,8 @@ def changes(position: str) -> Request:
 
 
 def news(position: str, complete: bool, reset: bool, **values: Optional[str]) -> list[Any]:
-    records = [{"key": {"utf8": key}, "value": value and {"utf8": value}, "revision": value, "expires_at": None,
-                "lease": None} for key, value in values.items()]
+    records = [{"key": {"utf8": key}, "value": value and {"utf8": value}, "revision": (value or "")[:9],
+                "expires_at": None, "lease": None} for key, value in values.items()]
     return [{"schema": "kvd.changes/1", "position": position, "complete": complete, "more": True,
              "expired_through": None, "by_partition": [{"partition": 0, "reset": reset, "changes": records}]}]
 
@@ -286,6 +310,7 @@ for form in '"%s"', 'W/"%s"', '"%s-gzip"':
     check_differences(form)
 check_whole_pages()
 check_changes()
+check_scans()
 check_early_waits()
 check_slow_response()
 check_misplaced_differences()

@@ -1,6 +1,6 @@
 namespace KvStore.Tests.Simulation.Planted;
 
-/// <summary>Mistakes by which a scan skips a live key.</summary>
+/// <summary>Mistakes by which a scan skips a live key, or shows half a batch.</summary>
 internal static class ScanBugs
 {
     private const string DeadRanges = "KvStore.Core/Storage/Iteration/DeadRanges.cs";
@@ -26,6 +26,11 @@ internal static class ScanBugs
             new PlantedEdit("KvStore.Core/Storage/Table/TableReader.cs", "Math.Min(prefixes.Length, _footer.PrefixDepth)", "prefixes.Length"))
         {
             Story = "A_prefix_is_found_in_the_tables_of_a_release",
+        },
+        new("listing-passes-its-moment", "a range takes no change beyond the index of the other ranges",
+            new PlantedEdit("KvStore.Protocol/Client/Listing/RangeCopy.cs", "if (change.Record.Revision.Index <= through) Add", "Add"))
+        {
+            Story = "No_page_and_no_copy_shows_half_a_batch",
         },
     ];
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Client.Watching;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -12,7 +13,7 @@ namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
 /// Under random faults, batches write and delete keys at both ends of a prefix. No page of the HTTP API shows half of
-/// one, and no copy that a client builds from the changes does.
+/// one, and no copy that a client builds from the changes does. Nor does a listing that claims one moment.
 /// </summary>
 internal sealed class WholeBatchSeedsTests
 {
@@ -25,7 +26,8 @@ internal sealed class WholeBatchSeedsTests
     [Test]
     [Slow]
     public void No_page_and_no_copy_shows_half_a_batch() => _ = SeededRuns.Check(
-        nameof(WholeBatchSeedsTests), defaultSeeds: 8, Run, "pages", "copies", "incomplete copies", "second listings");
+        nameof(WholeBatchSeedsTests), defaultSeeds: 8, Run, "pages", "copies", "incomplete copies", "second listings",
+        "listings of a prefix", "listings of several ranges");
 
     private static void Run(ulong seed, Action<string, long> count)
     {
@@ -38,6 +40,9 @@ internal sealed class WholeBatchSeedsTests
         nemesis.Plan(scenario.Faults);
         var link = new SimLink(cluster, random) { LostPercent = 2, LateMs = 30 };
         var reader = new Reader(link, count);
+        ScanRequest[] ends = [.. Ends.Select(end => MomentListing.RangeOf(Bytes($"p/{end}{s_tags[0]}")))];
+        SimListings.Repeat(link, [new() { Prefix = Bytes("p/") }], records => Judge(records, "listings of a prefix"));
+        SimListings.Repeat(link, ends, records => Judge(records, "listings of several ranges"));
         for (var batch = 0; batch < DurationMs / 20; batch++)
         {
             Write(link, batch);
@@ -50,6 +55,12 @@ internal sealed class WholeBatchSeedsTests
         link.LostPercent = 0;
         cluster.World.RunFor(15_000 * NsPerMs);
         cluster.World.RunUntil(reader.EqualsStore, 60_000 * NsPerMs).ShouldBeTrue("the copy catches up");
+
+        void Judge(IEnumerable<ScanRecord> records, string kind)
+        {
+            count(kind, 1);
+            RequireWhole(records);
+        }
     }
 
     /// <summary>Each key names all keys that its batch leaves. The first tag also fills a node's share.</summary>

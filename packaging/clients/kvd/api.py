@@ -20,7 +20,8 @@ from .http import _Reply
 from .leases import _Acquiring, AsyncLease, AsyncLock, AsyncRegistration, Lease, Lock, Registration
 from .records import Record, Records
 from .routing import _Nodes
-from .runtimes import _Pager, _Tasks, _Threads, _items, _items_async, _run
+from .runtimes import _Tasks, _Threads, _items, _items_async, _run
+from .scans import _Scan
 from .watches import _Watch
 
 _KEYS_PER_GET = 1000
@@ -94,9 +95,12 @@ class AsyncClient:
             return True
         return False
 
-    def scan(self, prefix: str, *, stale_ok: bool = False) -> AsyncIterator[Record]:
-        """Yields the records with a prefix, in key order."""
-        return _items_async(self._scan(_prefix(prefix), stale_ok))
+    def scan(self, prefix: str, *, stale_ok: bool = False, paged: bool = False) -> AsyncIterator[Record]:
+        """Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment.
+
+        Above 256 MiB, that raises "too_large". `paged` reads page by page instead, which may show half a batch.
+        """
+        return _items_async(_Scan(self._nodes, _prefix(prefix), stale_ok, paged).next)
 
     @overload
     def watch(self, prefix: str) -> AsyncIterator[dict[str, Record]]: ...
@@ -105,7 +109,7 @@ class AsyncClient:
     def watch(self, prefix: str, *, stale_ok: bool) -> AsyncIterator[Records]: ...
 
     def watch(self, prefix: str, *, stale_ok: bool = False) -> AsyncIterator[dict[str, Record]]:
-        """Yields all records with a prefix: at once, and after changes. From then on only `close` ends it."""
+        """Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage."""
         return _items_async(_Watch(self._nodes, _prefix(prefix), stale_ok).next)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> _Acquiring[AsyncLock]:
@@ -148,20 +152,6 @@ class AsyncClient:
                      condition: Mapping[str, str] | None = None, lines: int = 1) -> _Reply:
         headers = {**(condition or {}), "Idempotency-Key": self._nodes.ids.new(self._nodes.timeout)}
         return await self._nodes.request(method, path, query, headers=headers, body=body, lines=lines)
-
-    def _scan(self, prefix: bytes, stale_ok: bool) -> _Pager[Record]:
-        cursor: str | None = ""
-
-        async def next_page() -> list[Record] | None:
-            nonlocal cursor
-            if cursor is None:
-                return None
-            query = {"prefix": prefix, "read": _read(stale_ok), "cursor": cursor or None}
-            reply = await self._nodes.request("GET", "keys", query)
-            cursor = reply.headers.get("kvd-cursor")
-            return [_record_of(line) for line in reply.documents]
-
-        return next_page
 
 
 class Client:
@@ -206,9 +196,12 @@ class Client:
         """Applies each `Operation`, or none. Returns False if a condition or a bound fails."""
         return _run(self._inner.batch(operations))
 
-    def scan(self, prefix: str, *, stale_ok: bool = False) -> Iterator[Record]:
-        """Yields the records with a prefix, in key order."""
-        return _items(self._inner._scan(_prefix(prefix), stale_ok))
+    def scan(self, prefix: str, *, stale_ok: bool = False, paged: bool = False) -> Iterator[Record]:
+        """Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment.
+
+        Above 256 MiB, that raises "too_large". `paged` reads page by page instead, which may show half a batch.
+        """
+        return _items(_Scan(self._inner._nodes, _prefix(prefix), stale_ok, paged).next)
 
     @overload
     def watch(self, prefix: str) -> Iterator[dict[str, Record]]: ...
@@ -217,7 +210,7 @@ class Client:
     def watch(self, prefix: str, *, stale_ok: bool) -> Iterator[Records]: ...
 
     def watch(self, prefix: str, *, stale_ok: bool = False) -> Iterator[dict[str, Record]]:
-        """Yields all records with a prefix: at once, and after changes. From then on only `close` ends it."""
+        """Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage."""
         return _items(_Watch(self._inner._nodes, _prefix(prefix), stale_ok).next)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import numbers
 import re
-import warnings
 from collections.abc import Mapping
 from typing import Any
 
@@ -61,10 +60,14 @@ def _seconds(name: str, seconds: Any, least: float, most: float = math.inf) -> f
     return float(number)
 
 
+def _flag(name: str, flag: object) -> bool:
+    if not isinstance(flag, bool):
+        raise TypeError(f"the argument '{name}' must be True or False, not {_type_of(flag)}")
+    return flag
+
+
 def _read(stale_ok: object) -> str:
-    if not isinstance(stale_ok, bool):
-        raise TypeError(f"the argument 'stale_ok' must be True or False, not {_type_of(stale_ok)}")
-    return "local" if stale_ok else "quorum"
+    return "local" if _flag("stale_ok", stale_ok) else "quorum"
 
 
 def _ttl(ttl: object) -> str | None:
@@ -110,8 +113,9 @@ def _operation(operation: object) -> dict[str, object]:
     for name, check in ("lease", _lease), ("if_version", _revision):
         if name in fields:
             check(fields[name])
-    if False in (fields.get("if_absent"), fields.get("if_present")):
-        warnings.warn("if_absent=False and if_present=False mean no condition, not the opposite one")
+    for name, opposite in ("if_absent", "if_present"), ("if_present", "if_absent"):
+        if name in fields and not fields[name]:
+            raise _invalid(f"{name} must be True: leave it out for no condition, or use {opposite}=True")
     return fields
 
 

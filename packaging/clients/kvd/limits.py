@@ -15,3 +15,7 @@ _LOOK_SECONDS = 0.2
 _REPLY_BYTES = 1 << 28
 # A watch that no node lets wait asks so often.
 _PAUSE_SECONDS = 1.0
+# The most records of a page.
+_PAGE_RECORDS = 10_000
+# The memory of the records that a scan reads at one moment.
+_SCAN_BYTES = 256 << 20

@@ -42,8 +42,8 @@ class Records(dict[str, Record]):
 
 # Python 3.9 has no NotRequired, so the optional fields of an operation need a class of their own.
 class _CommonOptions(TypedDict, total=False):
-    if_absent: bool
-    if_present: bool
+    if_absent: Literal[True]
+    if_present: Literal[True]
     if_version: str
     print_old: bool
 

@@ -2,24 +2,18 @@
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from .arguments import _read
-from .changes import _Changes, _is_small
+from .changes import _SINGLE_PAGE, _Changes, _has_no_changes, _is_small, _without_route
 from .documents import _DELETED, _bytes, _is_difference, _page_hash, _record_of
 from .errors import _TRANSIENT, KvdError
 from .http import _Reply
-from .limits import _PAUSE_SECONDS, _POLL_SECONDS
+from .limits import _PAGE_RECORDS, _PAUSE_SECONDS, _POLL_SECONDS
 from .records import Record, Records
 from .routing import _Nodes, _waiting_watches
-
-# The first of several pages would be downloaded in vain.
-_SINGLE_PAGE = {"Kvd-Single-Page": "true"}
-_JOINS_PAGES = ("kvd: a large watch may show half a batch, because POST /v1/changes got the status %d: "
-                "upgrade the nodes, or let the proxy pass that route")
 
 
 class _Watch:
@@ -32,7 +26,6 @@ class _Watch:
         # The tag of the copy, if a node can wait for its change.
         self._etag: str | None = None
         self._changes: _Changes | None = None
-        self._has_warned = False
 
     async def next(self) -> list[Records] | None:
         while not self._closing.is_cancelled:
@@ -93,16 +86,13 @@ class _Watch:
                 return await self._follow(_Changes(self._nodes, self._prefix, self._closing))
             except KvdError as error:
                 records.stale = self._may_be_stale and error.status in _TRANSIENT
-                if not (records.stale or _has_no_changes(error)):
-                    raise
-                if not (records.stale or self._has_warned):
-                    self._has_warned = True
-                    logging.getLogger("kvd").warning(_JOINS_PAGES, error.status)
+                if not records.stale:
+                    raise _without_route(error, "watch a smaller prefix") from None
+        # Only a caller that accepts stale records gets here, in an outage.
         self._changes = None
         while (cursor := page.headers.get("kvd-cursor")) is not None:
             page = await self._list(cursor)
             records.update({record.key: record for record in map(_record_of, page.documents)})
-        records.stale = records.stale or _has_stale(records)
         return records
 
     async def _follow(self, changes: _Changes) -> Records | None:
@@ -117,17 +107,12 @@ class _Watch:
         return self._stale_ok and self._last is None
 
     async def _list(self, cursor: str | None = None, **options: Any) -> _Reply:
-        query = {"prefix": self._prefix, "limit": 10000, "read": _read(self._may_be_stale), "cursor": cursor}
+        query = {"prefix": self._prefix, "limit": _PAGE_RECORDS, "read": _read(self._may_be_stale), "cursor": cursor}
         return await self._nodes.request("GET", "keys", query, scope=self._closing, **options)
 
 
 def _has_stale(records: Records) -> bool:
     return any(record.stale for record in records.values())
-
-
-def _has_no_changes(error: KvdError) -> bool:
-    """An old node or a proxy lacks the route, or the position is of another cluster."""
-    return error.status not in _TRANSIENT and (error.status < 500 or error.code == "http_error")
 
 
 def _with_difference(base: Mapping[str, Record], lines: Iterable[Mapping[str, Any]]) -> Records:

@@ -9,6 +9,7 @@ import { field, get, recordOf, revisionOf } from "./documents.mjs";
 import { unlessConditionFails } from "./errors.mjs";
 import { Holder } from "./leases.mjs";
 import { Nodes } from "./routing.mjs";
+import { scanRecords } from "./scans.mjs";
 import { Watch } from "./watches.mjs";
 
 /**
@@ -19,7 +20,6 @@ import { Watch } from "./watches.mjs";
  * @typedef {import("../kvd.mjs").PutOptions} PutOptions
  * @typedef {import("../kvd.mjs").LeaseOptions} LeaseOptions
  * @typedef {import("./http.mjs").Query} Query
- * @typedef {import("./http.mjs").Reply} Reply
  * @typedef {import("./http.mjs").RequestOptions} RequestOptions
  */
 
@@ -98,18 +98,9 @@ export class Client {
     return await unlessConditionFails(this.#write("POST", "batch", {}, request)) !== null;
   }
 
-  /** @param {string} prefix @param {ReadOptions} options */
-  async *scan(prefix, options = {}) {
-    const { signal, read } = readOptions(options);
-    const query = { prefix: prefixBytes(prefix), read };
-    /** @type {string | null} */
-    let cursor = null;
-    do {
-      /** @type {Reply} */
-      const reply = await this.#nodes.queued("GET", "keys", { ...query, cursor }, { signal });
-      yield* reply.documents.map(recordOf);
-      cursor = reply.headers["kvd-cursor"] ?? null;
-    } while (cursor !== null);
+  /** @param {string} prefix @param {import("../kvd.mjs").ScanOptions} options */
+  scan(prefix, options = {}) {
+    return scanRecords(this.#nodes, prefix, options);
   }
 
   /** @param {string} prefix @param {ReadOptions} options */

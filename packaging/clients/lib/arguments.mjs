@@ -1,7 +1,6 @@
 // The checks of arguments. They run before anything is sent.
 
 import { Buffer } from "node:buffer";
-import { emitWarning } from "node:process";
 import { field } from "./documents.mjs";
 import { KvdError } from "./errors.mjs";
 import { duration } from "./http.mjs";
@@ -119,8 +118,6 @@ export function checkedLease(lease) {
   throw invalid("'lease' must be the field id of a lease");
 }
 
-let hasWarned = false;
-
 /** @param {Record<string, unknown>} operation */
 export function encodeOperation(operation) {
   const { op, ttlMs, ...fields } = operation;
@@ -148,9 +145,9 @@ export function encodeOperation(operation) {
   if (ttlMs !== undefined) fields.ttl = ttlOf(ttlMs);
   if ("lease" in fields) checkedLease(fields.lease);
   if ("if_version" in fields) checkedRevision(fields.if_version);
-  if (!hasWarned && (fields.if_absent === false || fields.if_present === false)) {
-    hasWarned = true;
-    emitWarning("if_absent: false and if_present: false mean no condition, not the opposite one");
+  for (const [name, opposite] of [["if_absent", "if_present"], ["if_present", "if_absent"]]) {
+    if (!(name in fields) || fields[name]) continue;
+    throw invalid(`${name} must be true: leave it out for no condition, or use ${opposite}: true`);
   }
   return { op, ...fields };
 }

@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { valueBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
 import { bytesOf, keyText } from "./documents.mjs";
+import { TRANSIENT, KvdError, hasStatus } from "./errors.mjs";
 import { PAUSE_MS } from "./limits.mjs";
 import { KvdRecord } from "./records.mjs";
 
@@ -17,11 +18,18 @@ import { KvdRecord } from "./records.mjs";
 const NEVER = "never";
 /** Half of a page. */
 const [SMALL_RECORDS, SMALL_BYTES] = [5000, 2 << 20];
+/** The memory of a record beside its key and value. */
+const RECORD_BYTES = 300;
+/** The first of several pages would be downloaded in vain. */
+export const SINGLE_PAGE = { "Kvd-Single-Page": "true" };
+export const PAGES = "the option paged reads pages, which may show half a batch";
 
 export class Changes {
   #nodes;
   #prefix;
   #signal;
+  #maxBytes;
+  #bytes = 0;
   /** @type {Map<number, Map<string, {record: KvdRecord, expiry: string}>>} A key has a character for each byte. */
   #partitions = new Map();
   #firstExpiry = NEVER;
@@ -30,10 +38,11 @@ export class Changes {
   #hasMore = true;
 
   /** @param {Nodes} nodes @param {Uint8Array} prefix @param {AbortSignal} [signal] */
-  constructor(nodes, prefix, signal) {
+  constructor(nodes, prefix, signal, maxBytes = Infinity) {
     this.#nodes = nodes;
     this.#prefix = prefix;
     this.#signal = signal;
+    this.#maxBytes = maxBytes;
   }
 
   /** Resolves to the next state that has existed, or to null without a change. After a failure, it can go on. */
@@ -44,6 +53,10 @@ export class Changes {
       const [news] = (await this.#nodes.request("POST", "changes", { prefix: this.#prefix }, options)).documents;
       for (const part of news.by_partition) this.#apply(part.partition, part.reset, part.changes);
       this.#expire(news.expired_through ?? "");
+      if (this.#bytes > this.#maxBytes) {
+        throw new KvdError("too_large", `the records take more than ${this.#maxBytes >> 20} MiB, which is too much to `
+          + `read at one moment: ${PAGES}`, 413);
+      }
       [this.#position, this.#hasMore, isComplete] = [news.position, news.more, news.complete];
     }
     if (!this.#hasNews) return null;
@@ -55,16 +68,19 @@ export class Changes {
   /** @param {number} partition @param {boolean} isReset @param {Change[]} changes */
   #apply(partition, isReset, changes) {
     this.#hasNews = true;
+    for (const entry of isReset && this.#partitions.get(partition)?.values() || []) this.#bytes -= sizeOf(entry);
     const records = (isReset ? null : this.#partitions.get(partition)) ?? new Map();
     this.#partitions.set(partition, records);
     for (const change of changes) {
       const [key, expiry] = [bytesOf(change.key), change.expires_at ?? NEVER];
       const order = Buffer.from(key).toString("latin1");
+      this.#bytes -= sizeOf(records.get(order));
       if (change.value === null) {
         records.delete(order);
       } else {
         const record = new KvdRecord(keyText(key), bytesOf(change.value), change.revision, change.lease);
         records.set(order, { record, expiry });
+        this.#bytes += sizeOf({ record });
         if (expiry < this.#firstExpiry) this.#firstExpiry = expiry;
       }
     }
@@ -75,12 +91,36 @@ export class Changes {
     if (through < this.#firstExpiry) return;
     [this.#hasNews, this.#firstExpiry] = [true, NEVER];
     for (const records of this.#partitions.values()) {
-      for (const [order, { expiry }] of records) {
-        if (expiry <= through) records.delete(order);
+      for (const [order, { record, expiry }] of records) {
+        if (expiry <= through && records.delete(order)) this.#bytes -= sizeOf({ record });
         else if (expiry < this.#firstExpiry) this.#firstExpiry = expiry;
       }
     }
   }
+}
+
+/** @param {{record: KvdRecord}} [entry] */
+function sizeOf(entry) {
+  return entry ? RECORD_BYTES + entry.record.key.length + entry.record.value.length : 0;
+}
+
+/**
+ * An old node or a proxy lacks the route, or the position is of another cluster.
+ * @param {unknown} error @returns {error is KvdError}
+ */
+export function hasNoChanges(error) {
+  return error instanceof KvdError && !hasStatus(error, TRANSIENT)
+    && (error.status < 500 || error.code === "http_error");
+}
+
+/**
+ * Explains the failure of a new copy, if the route is missing.
+ * @param {unknown} error @param {string} otherWay
+ */
+export function withoutRoute(error, otherWay) {
+  if (!hasNoChanges(error) || ["unauthorized", "too_large"].includes(error.code)) return error;
+  return new KvdError(error.code, `records of several pages need POST /v1/changes, which got the status ${error.status}`
+    + `: upgrade the nodes, or let the proxy pass that route. Otherwise, ${otherWay}`, error.status);
 }
 
 /**

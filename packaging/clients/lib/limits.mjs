@@ -15,3 +15,7 @@ export const LOOK_MS = 200;
 export const DAY_MS = 86_400_000;
 /** A watch that no node lets wait asks so often. */
 export const PAUSE_MS = 1000;
+/** The most records of a page. */
+export const PAGE_RECORDS = 10_000;
+/** The memory of the records that a scan reads at one moment. */
+export const SCAN_BYTES = 256 << 20;

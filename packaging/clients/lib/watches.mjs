@@ -1,12 +1,11 @@
 // Watches, which keep a copy of a prefix.
 
-import { emitWarning } from "node:process";
 import { prefixBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
-import { Changes, isSmall } from "./changes.mjs";
+import { SINGLE_PAGE, Changes, hasNoChanges, isSmall, withoutRoute } from "./changes.mjs";
 import { DELETED, bytesOf, isDifference, keyText, pageHash, recordOf } from "./documents.mjs";
-import { TRANSIENT, KvdError, hasStatus } from "./errors.mjs";
-import { PAUSE_MS, POLL_MS } from "./limits.mjs";
+import { TRANSIENT, hasStatus } from "./errors.mjs";
+import { PAGE_RECORDS, PAUSE_MS, POLL_MS } from "./limits.mjs";
 import { KvdRecord } from "./records.mjs";
 import { waitingWatches } from "./routing.mjs";
 
@@ -24,7 +23,6 @@ export class Watch {
   /** @type {Map<string, KvdRecord> | null} */
   #records = null;
   #isStale = false;
-  #hasWarned = false;
   /** @type {Changes | undefined} */
   #changes;
   /** @type {string | undefined} The tag of the copy, if a node can wait for its change. */
@@ -33,7 +31,7 @@ export class Watch {
   /** @param {Nodes} nodes @param {Uint8Array} prefix @param {string} read @param {AbortSignal} [signal] */
   constructor(nodes, prefix, read, signal) {
     this.#nodes = nodes;
-    this.#query = { prefix, limit: 10_000, read };
+    this.#query = { prefix, limit: PAGE_RECORDS, read };
     this.#signal = signal;
   }
 
@@ -88,8 +86,7 @@ export class Watch {
   }
 
   async #reload() {
-    // The first of several pages would be downloaded in vain.
-    return this.#copyFrom(await this.#list(null, { headers: { "Kvd-Single-Page": "true" } }));
+    return this.#copyFrom(await this.#list(null, { headers: SINGLE_PAGE }));
   }
 
   /** @param {Reply} first The first page of a listing. */
@@ -104,16 +101,11 @@ export class Watch {
         return await this.#follow(new Changes(this.#nodes, this.#query.prefix, this.#signal));
       } catch (error) {
         isStale = mayBeStale && hasStatus(error, TRANSIENT);
-        if (!isStale && !hasNoChanges(error)) throw error;
-        if (!isStale && !this.#hasWarned) {
-          const { status } = /** @type {KvdError} */ (error);
-          emitWarning(`kvd: a large watch may show half a batch, because POST /v1/changes got the status ${status}: `
-            + "upgrade the nodes, or let the proxy pass that route");
-          this.#hasWarned = true;
-        }
+        if (!isStale) throw withoutRoute(error, "watch a smaller prefix");
         this.#changes = undefined;
       }
     }
+    // Only a caller that accepts stale records gets several pages here, in an outage.
     for (let page = first; page.headers["kvd-cursor"];) {
       page = await this.#list(page.headers["kvd-cursor"]);
       all = all.concat(page.documents.map(recordOf));
@@ -143,15 +135,6 @@ export class Watch {
   #list(cursor = null, options = {}) {
     return this.#nodes.request("GET", "keys", { ...this.#query, cursor }, { ...options, signal: this.#signal });
   }
-}
-
-/**
- * An old node or a proxy lacks the route, or the position is of another cluster.
- * @param {unknown} error
- */
-function hasNoChanges(error) {
-  return error instanceof KvdError && !hasStatus(error, TRANSIENT)
-    && (error.status < 500 || error.code === "http_error");
 }
 
 /**

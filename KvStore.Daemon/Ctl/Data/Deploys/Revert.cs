@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -107,7 +108,9 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
             LimitRecords = Limits.ScanRecords,
         };
         var digest = RecordDigest.Of([]);
-        await foreach (var page in context.ScanAsync(client, request))
+        using var spool = new RecordSpool(context);
+        var scan = context.AtOneMoment(client, spool.Memory, retries: true);
+        await foreach (var page in scan.PagesAsync(request, context.Interrupted))
             digest = digest.With(page.Records.Where(record => !TurnRecord.BelongsToProgram(record)));
         return digest;
     }

@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
@@ -8,11 +9,18 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
-/// <summary>Reads each prefix when `exec` starts. Unlike a watch, a scan needs no majority.</summary>
+/// <summary>Reads the prefixes of `exec`. Those with one hash tag are read at one moment.</summary>
 internal static class FirstRead
 {
     /// <summary>Two endpoints may use up their timeouts, and the third can still answer.</summary>
     private const int TimeoutsAtMost = 3;
+
+    /// <summary>Only --consistency fast lets a command start with the values of a replica that may be stale.</summary>
+    public static ReadConsistency ConsistencyOf(CtlContext context) =>
+        context.Settings.Write == WriteMode.Fast ? ReadConsistency.Local : ReadConsistency.Quorum;
+
+    /// <summary>Whether one batch can change several prefixes.</summary>
+    public static bool ShareTag(CommandEnvironment environment) => ByTag(environment).Any(places => places.Length > 1);
 
     /// <param name="asksTopology">Whether the caller needs the cluster id, and must know of a restore.</param>
     public static async Task<Reading> FetchAsync(
@@ -20,15 +28,13 @@ internal static class FirstRead
     {
         await using var client = await context.ConnectAsync();
         var before = asksTopology ? await client.FetchTopologyAsync(default, context.Interrupted) : null;
-        var scans = new List<(ScanRecord[] Records, bool IsStale, RecordDigest Digest)>();
-        foreach (var prefix in environment.Prefixes)
-            scans.Add(await ScanAsync(client, prefix, consistency, environment, context));
+        var scans = await ScanAllAsync(client, consistency, environment, context);
         var reading = new Reading(
-            [.. scans.Select(scan => scan.Records)], scans.Exists(scan => scan.IsStale), before?.ClusterId ?? 0)
+            [.. scans.Select(scan => scan.Records)], scans.Any(scan => scan.IsStale), before?.ClusterId ?? 0)
         {
             Digests = [.. scans.Select(scan => scan.Digest)],
         };
-        if (before is null || !scans.Exists(scan => scan.Records is [])) return reading;
+        if (before is null || !scans.Any(scan => scan.Records is [])) return reading;
 
         // A restore may have begun or ended between the scans.
         var after = await client.FetchTopologyAsync(default, context.Interrupted);
@@ -59,7 +65,7 @@ internal static class FirstRead
         try
         {
             var limited = context.Until(abandoned.Token);
-            return await FetchAsync(environment, context.Settings.Read, asksTopology: true, limited)
+            return await FetchAsync(environment, ConsistencyOf(context), asksTopology: true, limited)
                 .WaitAsync(limit, context.Interrupted);
         }
         catch (TimeoutException)
@@ -69,25 +75,44 @@ internal static class FirstRead
         }
     }
 
-    private static async Task<(ScanRecord[] Records, bool IsStale, RecordDigest Digest)> ScanAsync(
-        KvClient client, byte[] prefix, ReadConsistency consistency, CommandEnvironment environment, CtlContext context)
-    {
-        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords };
-        var (records, bytes, achieved) = (new List<ScanRecord>(), 0L, request.Consistency);
-        var digest = RecordDigest.Of([]);
-        await foreach (var page in client.ScanAsync(request, context.Interrupted))
-        {
-            if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
-            var selected = environment.Select(prefix, page.Records);
-            records.AddRange(selected);
-            digest = digest.With(page.Records);
-            bytes += selected.Sum(record => (long)record.Key.Length - prefix.Length + record.Value.Length);
+    /// <summary>Returns the places of the prefixes, in one group for each hash tag.</summary>
+    private static IEnumerable<int[]> ByTag(CommandEnvironment environment) =>
+        from each in environment.Prefixes.Index()
+        let tag = KeyPartition.HasTag(each.Item) ? Convert.ToHexString(KeyPartition.TagOf(each.Item)) : null
+        group each.Index by (tag, tag is null ? each.Index : 0) into places
+        select places.ToArray();
 
-            // These records are too many already, and will be refused. A wrong prefix may cover the whole store.
-            if (bytes > CommandEnvironment.MaxBytes) break;
+    private static async Task<Scan[]> ScanAllAsync(
+        KvClient client, ReadConsistency consistency, CommandEnvironment environment, CtlContext context)
+    {
+        var memory = new ListingMemory(MomentScan.MaxBytes) { Advice = "check the prefixes of --env" };
+        var reader = context.AtOneMoment(client, memory, retries: false);
+        var scans = new Scan[environment.Prefixes.Count];
+        foreach (var places in ByTag(environment))
+        {
+            var ranges = Array.ConvertAll(places, place => new ScanRequest
+            {
+                Consistency = consistency,
+                Prefix = environment.Prefixes[place],
+                LimitRecords = Limits.ScanRecords,
+            });
+            var together = places.Length > 1 ? await reader.TryListAsync(ranges, context.Interrupted) : null;
+            if (places.Length > 1 && together is null) reader.Joining!();
+            foreach (var (at, place) in places.Index())
+            {
+                List<ScanPage> pages = together is null
+                    ? await reader.PagesAsync(ranges[at], context.Interrupted).ToListAsync()
+                    : [new ScanPage { Records = [.. together[at]] }];
+                var records = pages.SelectMany(page => page.Records).ToList();
+                var isStale = pages.Exists(page => page.Achieved == ReadConsistency.Nearest);
+                scans[place] = new(environment.Select(environment.Prefixes[place], records), isStale, RecordDigest.Of(records));
+            }
         }
 
-        if (ReadModeOptions.Warning(request.Consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
-        return ([.. records], achieved == ReadConsistency.Nearest, digest);
+        var achieved = scans.Any(scan => scan.IsStale) ? ReadConsistency.Nearest : consistency;
+        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
+        return scans;
     }
+
+    private readonly record struct Scan(ScanRecord[] Records, bool IsStale, RecordDigest Digest);
 }

@@ -23,8 +23,8 @@ internal sealed class Restarter(
     /// <summary>How often the status gets the copy's new age.</summary>
     private static readonly TimeSpan s_refreshPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>No watch tells of the end of a restore, so a start that waits for it asks this often.</summary>
-    private static readonly TimeSpan s_restorePause = TimeSpan.FromSeconds(5);
+    /// <summary>See <see cref="AsksAgain"/>.</summary>
+    private static readonly TimeSpan s_askingPause = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// How often a trial looks whether the command waits for a lock, and reports the time that is left.
@@ -39,6 +39,7 @@ internal sealed class Restarter(
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
     private readonly ValueChoice _choice = supply.Choice;
     private readonly LockProbe _locks = new();
+    private readonly WatchedReadings _readings = new(supply.Environment);
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     /// <summary>Why some or all variables are the old ones, or null.</summary>
@@ -57,6 +58,9 @@ internal sealed class Restarter(
 
     /// <summary>Null without --check.</summary>
     public HealthCheck? Check { get; init; }
+
+    /// <summary>No watch tells of the end of a restore, or that a failed read would succeed now.</summary>
+    private bool AsksAgain => _choice.IsStarting || _readings.IsBehind;
 
     /// <summary>Returns when the command ends by itself, or after a signal to kvctl.</summary>
     /// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
@@ -199,7 +203,7 @@ internal sealed class Restarter(
             watches.ShowProgress(_problem ?? (_choice.WantsRestart ? $"{progress}; {TurnWait.Waiting}" : progress));
             due.CancelAfter(MsUntilDue());
             var isUpdated = await watches.AwaitUpdateAsync(due.Token);
-            if (isUpdated || (_choice.IsStarting && _clock.Elapsed - _updatedAt >= s_restorePause))
+            if (isUpdated || (AsksAgain && _clock.Elapsed - _updatedAt >= s_askingPause))
                 await UpdateAsync(cancellation);
         }
 
@@ -224,7 +228,7 @@ internal sealed class Restarter(
 
     private int MsUntilDue()
     {
-        var longest = _choice.IsInTrial ? s_trialPause : _choice.IsStarting ? s_restorePause : s_refreshPause;
+        var longest = _choice.IsInTrial ? s_trialPause : AsksAgain ? s_askingPause : s_refreshPause;
         TimeSpan?[] times = [longest, _choice.Due - _clock.Elapsed, supply.Fallback?.UntilRetry, Turn?.UntilDue];
         return (int)Math.Max(0, Math.Ceiling(times.Min().GetValueOrDefault().TotalMilliseconds));
     }
@@ -237,14 +241,8 @@ internal sealed class Restarter(
         _updatedAt = _clock.Elapsed;
         try
         {
-            var isStale = copies.Any(copy => copy.IsStale || copy.ClusterId != copies[0].ClusterId);
-            var records = copies.Select(copy => copy.Records.Values.ToArray());
-            var reading = new Reading([.. records], isStale, copies[0].ClusterId)
-            {
-                IsWatched = true,
-                Digests = [.. copies.Select(copy => RecordDigest.Of(copy.Records.Values))],
-            };
-            if (_choice.IsStarting && !isStale)
+            if (await _readings.OfAsync(copies, context.Until(cancellation)) is not { } reading) return;
+            if (_choice.IsStarting && !reading.IsStale)
             {
                 var isWhole = await FirstRead.ConfirmsEmptyAsync(
                     supply.Selected(reading.Records), supply.Environment, context.Until(cancellation));

@@ -48,6 +48,13 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
         }
     }
 
+    /// <inheritdoc cref="RunAsync{T}"/>
+    public Task RunAsync(Func<Task> request, CancellationToken cancellation) => RunAsync(async _ =>
+    {
+        await request();
+        return true;
+    }, cancellation);
+
     private static TimeSpan Shorter(TimeSpan a, TimeSpan b) => a < b ? a : b;
 
     private static bool MayPass(KvError error) => error is not (

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
@@ -56,11 +57,13 @@ internal sealed class KeyPlan(PlanDetail detail)
             .Select(planned => ChangeOf(planned.Key, planned.Value)),
     ];
 
-    /// <summary>Reads the stored records with a prefix.</summary>
+    /// <summary>Reads the stored records with a prefix, each partition at one moment.</summary>
     public async Task ScanAsync(KvClient client, byte[] prefix, CtlContext context)
     {
         var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords };
-        await foreach (var page in context.ScanAsync(client, request))
+        using var spool = new RecordSpool(context);
+        var scan = context.AtOneMoment(client, spool.Memory, retries: true);
+        await foreach (var page in scan.PagesAsync(request, context.Interrupted))
             foreach (var record in page.Records) Add(record);
     }
 

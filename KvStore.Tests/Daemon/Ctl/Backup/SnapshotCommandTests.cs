@@ -69,7 +69,7 @@ internal sealed class SnapshotCommandTests
             ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.ConditionFailed, "the reason", isWrite: false).Encode)
             : Pinned(1));
         var run = await CtlRun.AtAsync(node, ["snapshot", "save", File, .. isStrict ? (string[])["--strict"] : []]);
-        run.Code.ShouldBe(isStrict ? ExitCode.Refused : ExitCode.Done);
+        run.Code.ShouldBe(isStrict ? ExitCode.Refused : ExitCode.Partial);
         run.Error.ShouldContain("the reason");
         var sent = node.Received.Where(frame => frame.Type == FrameType.Cut).Select(frame => CutRequest.Decode(frame.Body)).ToList();
         sent.Where(cut => cut is { Action: CutAction.Latch, Partition: 0 }).Select(cut => (int)cut.LimitMs).ShouldBe([100, 300, 900]);

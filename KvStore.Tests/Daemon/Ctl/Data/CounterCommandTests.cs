@@ -39,7 +39,9 @@ internal sealed class CounterCommandTests
     [TestCase("delete --prefix k --print-old", "cannot be used together")]
     [TestCase("delete --prefix k --if-present", "cannot be used together")]
     [TestCase("batch - --fast", "leave out --fast", "{'op':'add','key':'k'}")]
-    [TestCase("batch -", "line 1: a check needs", "{'op':'check','key':'k','if_absent':false}")]
+    [TestCase("batch -", "line 1: a check needs", "{'op':'check','key':'k'}")]
+    [TestCase("batch -", "\"if_absent\" must be true: leave it out", "{'op':'delete','key':'k','if_absent':false}")]
+    [TestCase("batch -", "or use \"if_absent\":true", "{'op':'put','key':'k','value':'v','if_present':false}")]
     [TestCase("batch -", "line 1: a check has neither", "{'op':'check','key':'k','value':'v'}")]
     [TestCase("batch -", "of an add must be a 64-bit integer such as 5 or -1, not 0.5", "{'op':'add','key':'k','value':0.5}")]
     [TestCase("batch -", "of an add must be", "{'op':'add','key':'k','value':null}")]
@@ -102,7 +104,7 @@ internal sealed class CounterCommandTests
             {'op':'check','key':'a','if_absent':true}
             {'value':-2,'op':'add','key':'b','ttl':'1s','print_old':true}
             {'op':'add','key':'c','value':'9007199254740993','print_old':false}
-            {'op':'delete','key':'d','if_present':true,'if_absent':false}
+            {'op':'delete','key':'d','if_present':true}
             """);
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         Sent(node).ShouldBe(sent.Split('|'));
