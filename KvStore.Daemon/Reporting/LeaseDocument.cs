@@ -23,7 +23,9 @@ internal static class LeaseDocument
         .Add("fence", Shape.Wide.OrNull(), lease => lease.Fence == 0 ? null : lease.Fence,
             "the lock's fencing token; null unless the record with this key is attached to the lease")
         .Add("value", Shape.Bytes.OrNull(), lease => lease.Fence == 0 ? null : (ReadOnlyMemory<byte>?)lease.Value,
-            "the first 1,024 bytes of that record's value; for a lock, its holder");
+            "the first 1,024 bytes of that record's value; for a lock, its holder")
+        .Add("lock", Shape.Flag, lease => lease.IsLock,
+            "whether that record is a lock, and not a registration; a listing says false before feature level 8");
 
     public static DocumentWriter Json(LeaseInfo lease) => s_fields.Json(Schema, lease);
 

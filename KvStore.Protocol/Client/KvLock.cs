@@ -32,6 +32,7 @@ public sealed record LockOptions
 public sealed class KvLock : IAsyncDisposable
 {
     private readonly IHeldLease _keeper;
+    private bool _isReleased;
 
     /// <summary>Creates a lock without a cluster, for a fake of <see cref="IKvClient"/>.</summary>
     /// <param name="lost">Cancel it to make the holder lose the lock.</param>
@@ -75,9 +76,26 @@ public sealed class KvLock : IAsyncDisposable
     /// <summary>The time until the holder must have stopped, because the lease may then expire. Each renewal raises it.</summary>
     public TimeSpan Remaining => _keeper.Remaining;
 
-    /// <summary>Releases the lock, as disposing does, but reports a failure.</summary>
+    /// <summary>Releases the lock. Unlike disposing, it reports a failed release, and does not report a loss.</summary>
     /// <exception cref="KvException">The cluster has not confirmed it. The lock then expires.</exception>
-    public Task ReleaseAsync(CancellationToken cancellation = default) => _keeper.RevokeAsync(cancellation);
+    public Task ReleaseAsync(CancellationToken cancellation = default)
+    {
+        Volatile.Write(ref _isReleased, true);
+        return _keeper.RevokeAsync(cancellation);
+    }
 
-    public ValueTask DisposeAsync() => _keeper.DisposeAsync();
+    /// <summary>Releases the lock, unless that has been done.</summary>
+    /// <exception cref="KvException">
+    /// <see cref="KvError.LeaseGone"/> if the lock was lost before, so that the work may not have been exclusive.
+    /// </exception>
+    public async ValueTask DisposeAsync()
+    {
+        var reason = Interlocked.Exchange(ref _isReleased, true) ? null : LostReason;
+        await _keeper.DisposeAsync().ConfigureAwait(false);
+        if (reason is null) return;
+        throw new KvException(KvError.LeaseGone, $"the lock was lost: {reason}")
+        {
+            Advice = "another holder may have run meanwhile",
+        };
+    }
 }

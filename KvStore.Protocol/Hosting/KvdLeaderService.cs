@@ -34,12 +34,17 @@ public abstract class KvdLeaderService(IKvClient client, string key, ILogger log
         {
             var held = await client.LockAsync(key, waiting, stoppingToken).ConfigureAwait(false)
                 ?? throw Require.NoResult(nameof(client.LockAsync));
-            await using (held.ConfigureAwait(false))
+            try
             {
                 logger.Leading(key, held.Fence);
                 var (interruption, failure) = await LeadOnceAsync(held, stoppingToken).ConfigureAwait(false);
                 if (interruption is null || stoppingToken.IsCancellationRequested) return;
                 logger.NoLongerLeading(key, interruption, failure);
+            }
+            finally
+            {
+                // A loss has been logged, and a lock that is not released expires.
+                await held.ReleaseAsync(CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await Task.Delay(s_pause, stoppingToken).ConfigureAwait(false);

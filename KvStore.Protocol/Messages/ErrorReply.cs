@@ -35,6 +35,10 @@ public readonly record struct MissingNode(ushort Node, string Reason)
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ErrorReply
 {
+    /// <summary>The advice for a write that would break a held lock.</summary>
+    internal const string HeldLockAdvice = "'kvctl lock KEY --evict' ends it safely. "
+        + "Its holder may write the key with --if-held, or with the lock's check in the batch";
+
     private const int MaxTextChars = 1000;
 
     public required KvError Code { get; init; }

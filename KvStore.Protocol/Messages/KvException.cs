@@ -63,4 +63,10 @@ public sealed class KvException : Exception
     /// <summary>Returns a copy with another outcome.</summary>
     internal KvException As(Outcome outcome) =>
         new(Code, Message, outcome) { Retryable = Retryable, Advice = Advice, Missing = Missing, Partition = Partition, HasOtherKey = HasOtherKey };
+
+    /// <summary>
+    /// Whether the <see cref="Operation"/> would have broken a lock. That is no failed condition, because programs
+    /// repeat those.
+    /// </summary>
+    internal bool IsLockHeld => Code == KvError.InvalidRequest && Advice == ErrorReply.HeldLockAdvice;
 }

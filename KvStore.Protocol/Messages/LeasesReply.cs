@@ -31,11 +31,15 @@ public sealed record LeaseInfo
 
     /// <summary>The name of the token that granted it, or empty.</summary>
     internal string Owner { get; init; } = "";
+
+    /// <summary>Whether that record is a lock, and not a registration. False below feature level 8.</summary>
+    internal bool IsLock { get; init; }
 }
 
 /// <summary>
 /// A page of the leases of a partition.
-/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value, string token</code>
+/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value, string token,
+/// u8 1 = a lock</code>
 /// </summary>
 /// <param name="Next">The id at which the next page begins. 0 = this is the last page.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -58,6 +62,7 @@ public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
             element.UInt64(lease.Fence);
             element.Bytes16(lease.Value.Span);
             element.String(lease.Owner);
+            element.Bool(lease.IsLock);
         });
         writer.Complete();
     }
@@ -80,5 +85,6 @@ public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
         Fence = element.ReadUInt64(),
         Value = element.ReadBytes16().ToArray(),
         Owner = element.ReadString(),
+        IsLock = element.ReadUInt8() != 0,
     };
 }

@@ -176,7 +176,7 @@ export class Client {
 
   /**
    * Acquires a lock, runs the work, releases the lock, and returns the work's result.
-   * Throws "condition_failed" if the lock is still held after `waitMs`.
+   * Throws "condition_failed" if the lock is still held after `waitMs`, and "lease_gone" if it was lost.
    */
   lock<T>(key: string, work: (held: Lock) => T | Promise<T>, options?: LockOptions): Promise<T>;
 

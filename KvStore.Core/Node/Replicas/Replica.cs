@@ -61,7 +61,7 @@ internal sealed class Replica : IDisposable
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
         Checks = new WriteChecks(shard, raft, store, status.Usage, Applies, _followers, _flowControl, Detached);
         Merges = new MergeReceiver(shard, this, raft, Checks, Applies);
-        Leases = new LeaseTimers(shard, this, Checks);
+        Leases = new LeaseTimers(shard, this, Checks, isEmpty: store.Applied.Index == LogIndex.Zero);
         Applies.LeaseChanged = Leases.OnApplied;
         PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
@@ -169,14 +169,14 @@ internal sealed class Replica : IDisposable
         }
 
         var header = new EntryHeader(EntryKind.Write, write.Fast, Context.Self, ticks) { IsSystem = write.IsSystem, HasId = EntryHeader.MarksId(payload) };
-        header.Write(payload);
+        (header with { GuardsLocks = Leases.Guards(write) }).Write(payload);
         switch (_raft.Propose(payload.Length, out var index, write.Fast ? _shard.Replication.SendAtMs(_shard.NowMs) : 0))
         {
             case ProposeResult.Accepted:
                 Append(index, payload, write.OwnArray);
                 Applies.Prefetch(index, payload, isAwaited: !write.Fast);
-                write.LoggedNs = _shard.NowNs;
-                Status.LogTicks = ticks;
+                if (EntryHeader.Read(payload).GuardsLocks) Leases.OnLogged(index, payload);
+                (write.LoggedNs, Status.LogTicks) = (_shard.NowNs, ticks);
                 InWindow.Add(index, write);
                 Writes.Add(index, _raft.Term, ticks, write);
                 break;

@@ -8,9 +8,9 @@ namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>The fixed part of every entry payload: kind, flags, the node that proposed the entry, and its hybrid timestamp.</summary>
 /// <remarks>
-/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the leader alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: it writes system records),
-/// u16 origin node, u64 timestamp ticks. The rest depends on the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the WAL, on the wire to the
-/// followers, and in memory.
+/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the leader alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: it writes system records;
+/// 8: it guards locks), u16 origin node, u64 timestamp ticks. The rest depends on the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the
+/// WAL, on the wire to the followers, and in memory.
 /// </remarks>
 public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
 {
@@ -18,12 +18,16 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     internal const int FastFlag = 1;
     internal const int IdFlag = 2;
     internal const int SystemFlag = 4;
+    internal const int LocksFlag = 8;
 
     /// <summary>Whether a Write is to system records, which the cluster keeps for itself and clients do not see.</summary>
     public bool IsSystem { get; init; }
 
     /// <summary>Whether a Write has an idempotency id (<see cref="EntryId"/>).</summary>
     public bool HasId { get; init; }
+
+    /// <summary>Whether a strong Write may mark or evict a lock, and fails if it would break one.</summary>
+    public bool GuardsLocks { get; init; }
 
     public HybridTimestamp Timestamp => new(Ticks, Origin);
 
@@ -35,7 +39,7 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     public void Write(Span<byte> destination)
     {
         destination[0] = (byte)Kind;
-        destination[1] = (byte)((Fast ? FastFlag : 0) | (HasId ? IdFlag : 0) | (IsSystem ? SystemFlag : 0));
+        destination[1] = (byte)((Fast ? FastFlag : 0) | (HasId ? IdFlag : 0) | (IsSystem ? SystemFlag : 0) | (GuardsLocks ? LocksFlag : 0));
         BinaryPrimitives.WriteUInt16LittleEndian(destination[2..], Origin.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(destination[4..], Ticks);
     }
@@ -52,6 +56,7 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
         {
             IsSystem = (payload[1] & SystemFlag) != 0,
             HasId = MarksId(payload),
+            GuardsLocks = (payload[1] & LocksFlag) != 0,
         };
     }
 }

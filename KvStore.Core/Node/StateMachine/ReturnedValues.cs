@@ -17,6 +17,8 @@ public enum OperationFailure : byte
     BelowMin = 8,
     AboveMax = 9,
     LeaseDenied = 10,
+    LockHeld = 11,
+    Evicted = 12,
 }
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>

@@ -16,7 +16,8 @@ internal sealed class WriteEntry : EntryHandler
     public override bool IsWellFormed(ReadOnlySpan<byte> payload) =>
         EntryId.IsWellFormed(payload) && !(EntryHeader.MarksId(payload) && (payload[1] & EntryHeader.FastFlag) != 0)
         && EntryOperations.AreWellFormed(payload, EntryOperations.StartOf(payload), isDetached: false)
-        && !((payload[1] & (EntryHeader.FastFlag | EntryHeader.SystemFlag)) != 0 && WritePlan.ReadsState(payload));
+        && !((payload[1] & (EntryHeader.FastFlag | EntryHeader.SystemFlag)) != 0
+            && (WritePlan.ReadsState(payload) || EntryHeader.Read(payload).GuardsLocks));
 
     public override string? UnknownOf(ReadOnlySpan<byte> payload) => EntryOperations.UnknownIn(EntryOperations.Of(payload));
 

@@ -25,7 +25,7 @@ internal sealed class WritePlan
     private readonly PlannedRecords _records;
     private readonly List<ReturnedValues> _results = [];
     private readonly List<PlannedLease> _leases = [];
-    private readonly bool _isFast;
+    private readonly EntryHeader _header;
 
     /// <summary>The lease of the last operation that has named one.</summary>
     private PlannedLease? _lease;
@@ -33,11 +33,12 @@ internal sealed class WritePlan
     private int _previousBytes;
     private LeaseCaller? _caller;
 
-    private WritePlan(PlannedRecords records, bool isFast) => (_records, _isFast) = (records, isFast);
+    private WritePlan(PlannedRecords records, EntryHeader header) => (_records, _header) = (records, header);
 
     /// <summary>The key of a system record never begins with a hash tag.</summary>
     public static bool IsNeededBy(ReadOnlySpan<byte> payload, HistoryPolicies policies)
     {
+        if (EntryHeader.Read(payload).GuardsLocks) return true;
         var operations = EntryOperations.Of(payload);
         if (!policies.IsEmpty && !EntryHeader.Read(payload).IsSystem
             && policies.Cover(operations, policies.HasManual && KeyHistoryNote.IsManual(operations))) return true;
@@ -60,14 +61,16 @@ internal sealed class WritePlan
         var header = EntryHeader.Read(payload);
         var nowMs = HybridTime.MsOf(Math.Max(store.Applied.LogTime, header.Ticks));
         policies = KeyHistoryNote.PoliciesFor(EntryOperations.Of(payload), policies);
-        var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
+        var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header);
         plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
         plan._caller = LeaseCaller.In(EntryOperations.Of(payload).Trailer);
+        if (header.GuardsLocks && LockGuard.FirstBreach(EntryOperations.Of(payload), plan._records, plan.LeaseOf) is { } at)
+            plan._failure = (at, OperationFailure.LockHeld);
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
         {
-            if (plan.Run(operation, position) is { } reason) plan._failure = (position, reason);
             if (plan._failure is not null || plan._records.NeedsDisk) break;
+            if (plan.Run(operation, position) is { } reason) plan._failure = (position, reason);
             position++;
         }
 
@@ -115,6 +118,7 @@ internal sealed class WritePlan
             _previousBytes += previous.Length;
         }
 
+        if (_header.GuardsLocks) _lease?.NoteLock(operation);
         long? sum = null;
         var failure = operation.Kind switch
         {
@@ -131,7 +135,7 @@ internal sealed class WritePlan
         if (sum is not null || previous is not null) _results.Add(new ReturnedValues(position, sum, previous));
 
         // A fast write has been acknowledged, so it cannot fail.
-        var expiresInHistory = operation.ExpiryMs != 0 && !_isFast && EtcdKeys.Contains(key) && _records.EtcdHistory.IsEnabled;
+        var expiresInHistory = operation.ExpiryMs != 0 && !_header.Fast && EtcdKeys.Contains(key) && _records.EtcdHistory.IsEnabled;
         return failure ?? (expiresInHistory ? OperationFailure.ExpiryInHistory : null);
     }
 

@@ -127,7 +127,8 @@ internal static class LockRoutes
             // A proxy drops the answer to a client that has ended its wait, so that client could not release the lock.
             if (hasWaited && request.Connection.HasEnded)
                 throw new KvException(KvError.Cancelled, "the client has ended its wait, so the node releases the lock", Outcome.Unknown);
-            return LeaseRoutes.Granted(lease with { Keys = 1, Fence = revision.Ticks, Value = holder }, sentMs) with { Headers = [EntityTag.Header(revision)] };
+            var held = lease with { Keys = 1, Fence = revision.Ticks, Value = holder, IsLock = true };
+            return LeaseRoutes.Granted(held, sentMs) with { Headers = [EntityTag.Header(revision)] };
         }
         catch (KvException failure) when (failure.Code == KvError.ConditionFailed)
         {

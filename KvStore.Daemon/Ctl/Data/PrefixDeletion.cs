@@ -1,6 +1,7 @@
 using KvStore.Daemon.Ctl.Data.Documents;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Plans;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -10,11 +11,13 @@ namespace KvStore.Daemon.Ctl.Data;
 
 /// <summary>
 /// `delete --prefix`: lists the keys, because the command's stamp needs their number, and deletes them in batches. It is
-/// not atomic, because the keys are in many partitions.
+/// not atomic, because the keys are in many partitions. Held locks stay.
 /// </summary>
 internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext context)
 {
     private BulkWriter? _writer;
+    private byte[]? _firstLock;
+    private long _locks;
     private UndoOffer? _undo;
 
     private long Deleted => _writer?.Written ?? 0;
@@ -28,7 +31,11 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
             var undo = await DeleteAllAsync(client);
             var text = DeleteDocument.Text(Deleted) + undo.TextAfter(Deleted);
             context.Print(DeleteDocument.Json(prefix, Deleted, undo.IdAfter(Deleted)), text);
-            return ExitCode.Done;
+            if (_firstLock is null) return ExitCode.Done;
+            var more = _locks > 1 ? $" and {HumanText.Count(_locks - 1)} more" : "";
+            context.Say($"kvctl: kept the held lock '{KeyText.Display(_firstLock)}'{more}. "
+                + "'kvctl lock KEY --evict' ends a lock safely");
+            return ExitCode.Partial;
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException)
         {
@@ -70,6 +77,10 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
             stamped, client.KnownTopology!.PartitionCount, mode, keepsExisting: false, context.Retry, context.Interrupted)
         {
             History = _undo.Cost,
+            OnLock = key =>
+            {
+                if (Interlocked.Increment(ref _locks) == 1) _firstLock = key;
+            },
         };
         _writer = writer;
         foreach (var deletion in keys.Select(DeletionOf).Concat(leased)) await writer.AddAsync(deletion, position: 0);

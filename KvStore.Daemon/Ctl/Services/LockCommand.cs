@@ -6,6 +6,7 @@ using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services;
 
@@ -59,15 +60,18 @@ internal sealed class LockCommand : CtlCommand
         var holder = await client.GetAsync(key, ReadOptions.Quorum, context.Interrupted);
         if (!holder.Found) return Refuse("the lock is not held", "there is no holder to evict");
         if (holder.Lease == 0) return Refuse("the key has a record that is not a lock", "to remove it, use 'kvctl delete'");
+        var isGuarded = await IsGuardedAsync(client, key, holder.Lease, context);
         try
         {
             var options = new WriteOptions(Condition: WriteCondition.IfRevision(holder.Revision)) { Lease = holder.Lease };
             var result = await client.PutAsync(key, holder.Value, options, context.Interrupted);
             var (elapsedUs, nodes) = ((long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, await names.GetAsync());
-            context.Print(
-                WriteDocument.Json(key, WriteKind.Put, result, nodes, elapsedUs, default),
-                $"evicted {ServiceStatus.Text(holder.Value)}: it stops at its next renewal\n");
-            return ExitCode.Done;
+            var (name, written) = (ServiceStatus.Text(holder.Value), WriteDocument.Json(key, WriteKind.Put, result, nodes, elapsedUs, default));
+            context.Print(written, isGuarded ? $"evicted {name}: it stops at its next renewal\n" : "");
+            if (isGuarded) return ExitCode.Done;
+            context.Say($"kvctl: {name} stops only if it holds a lock with kvctl or .NET. The record may be a "
+                + "registration, or the upgrade to 0.8 is not final. 'kvctl leases --revoke' ends any lease at once");
+            return ExitCode.Partial;
         }
         catch (KvException failure) when (failure.Code is KvError.ConditionFailed or KvError.LeaseGone)
         {
@@ -76,5 +80,13 @@ internal sealed class LockCommand : CtlCommand
 
         int Refuse(string message, string advice) =>
             context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
+    }
+
+    /// <summary>Whether the nodes know the record as a lock. Only then do they refuse the renewals of any client.</summary>
+    private static async Task<bool> IsGuardedAsync(KvClient client, byte[] key, ulong lease, CtlContext context)
+    {
+        var request = new LeasesRequest(KeyPartition.Of(key, client.KnownTopology!.PartitionCount), key, From: lease);
+        var page = await client.Admin.LeasesAsync(request, cancellation: context.Interrupted);
+        return page.Leases.Any(listed => listed.Id == lease && listed.IsLock);
     }
 }

@@ -1,15 +1,20 @@
 // What the dialogs that write one key have in common. Each says beforehand what no undo could bring back.
-import { ApiError, describeFailedWrite, forgetWrite, history } from './api.js';
+import { ApiError, describeFailedWrite, forgetWrite, history, leases } from './api.js';
 import { $, show } from './dom.js';
 import { patienceMs } from './follow.js';
 import { size } from './format.js';
 import { showAffectedServices } from './services.js';
 
+const heldLock = "This is a held lock, so the page leaves it alone. 'kvctl lock KEY --evict' ends it safely.";
+
+/** A node would accept an edit of a lock, because the edit names its lease. */
+const isLock = async (key, lease, signal) => (await leases(key, signal)).some(each => each.lease === lease && each.lock);
+
 /** The warning before a record is replaced or deleted. It is empty if the key's history would keep the value. */
 const lossOf = async ({ key, value, lease }, signal) => {
   if (value === null) return '';
   const lost = `No undo can bring the present value (${size(value.length)}) back, because`;
-  if (lease) return `${lost} the record has a lease. If it is a lock, its holder loses it.`;
+  if (lease) return await isLock(key, lease, signal) ? heldLock : `${lost} the record has a lease.`;
   const kept = await history(key, { signal, limitMs: patienceMs });
   if (!kept) return `${lost} no history is kept for this key.`;
   return value.length > kept.largest ? `${lost} the history keeps none above ${size(kept.largest)}.` : '';
@@ -42,6 +47,7 @@ export const writeFrom = async (name, record, write) => {
   try {
     const loss = await lossOf(record);
     show($(`${name}-loss`), loss);
+    if (loss === heldLock) throw new ApiError(400, 'The lock is unchanged.');
     if (loss && loss !== seen) return false;
     await write();
     dialog.close();

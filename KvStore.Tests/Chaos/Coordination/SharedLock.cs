@@ -37,6 +37,9 @@ internal sealed class SharedLock(int number, ChaosJournal journal)
             else NoteHold(held.Fence, fromNs, untilNs);
             if (_holder == held) _holder = null;
         }
+
+        // A loss has been counted, and a lock that is not released expires.
+        await held.ReleaseAsync(CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>Notes a time of CLOCK_MONOTONIC in which a client of any process has trusted its lock.</summary>

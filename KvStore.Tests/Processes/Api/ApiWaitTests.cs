@@ -175,7 +175,8 @@ internal sealed class ApiWaitTests
         ulong.Parse(second["fence"], null).ShouldBeGreaterThan(ulong.Parse(first["fence"], null));
         (await _api.SendAsync($"PUT /v1/locks/job?lease={first["lease"]}")).Expect(412);
         (await _api.SendAsync($"DELETE /v1/locks/job?lease={first["lease"]}")).Expect(409);
-        (await _api.SendAsync("DELETE /v1/keys/job")).Expect(200);
+        (await _api.SendAsync("DELETE /v1/keys/job")).Expect(400)["advice"].ShouldContain("--evict");
+        _cluster.Done("lock", "job", "--evict");
         (await other.SendAsync($"PUT /v1/locks/job?lease={second["lease"]}")).Expect(412);
     }
 

@@ -111,7 +111,7 @@ internal sealed class CoordinationClientTests
     public async Task A_waiter_learns_who_holds_the_lock_and_a_holder_that_it_is_lost([Values(0, 100)] int waitMs)
     {
         var key = Bytes($"held{waitMs}");
-        await using var held = await _client.LockAsync(key, new LockOptions { Value = Bytes("first"), Ttl = TimeSpan.FromSeconds(10) });
+        var held = await _client.LockAsync(key, new LockOptions { Value = Bytes("first"), Ttl = TimeSpan.FromSeconds(10) });
         var holders = new List<string>();
         var waiter = new LockOptions { Wait = TimeSpan.FromMilliseconds(waitMs), Waiting = holder => holders.Add(Text(holder.Value)) };
         (await Should.ThrowAsync<KvException>(_client.LockAsync(key, waiter))).Code.ShouldBe(KvError.ConditionFailed);
@@ -121,6 +121,9 @@ internal sealed class CoordinationClientTests
         (await Should.ThrowAsync<KvException>(_client.BatchAsync(new[] { held.Check }).AsTask())).Code.ShouldBe(KvError.ConditionFailed);
         held.Lost.WaitHandle.WaitOne(s_patience).ShouldBeTrue();
         held.LostReason.ShouldNotBeNull().ShouldContain("evicted");
+        (await Should.ThrowAsync<KvException>(held.DisposeAsync().AsTask())).Code.ShouldBe(KvError.LeaseGone);
+        (await _client.GetAsync(key, ReadOptions.Quorum)).Found.ShouldBeFalse("the lock is released all the same");
+        await held.DisposeAsync();
     }
 
     [Test]

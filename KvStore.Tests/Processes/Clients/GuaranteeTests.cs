@@ -28,6 +28,8 @@ internal sealed class GuaranteeTests
     [TestCase("a_false_condition_is_an_error")]
     [TestCase("a_lease_takes_its_records_along")]
     [TestCase("a_lock_has_one_holder")]
+    [TestCase("no_write_breaks_a_lock")]
+    [TestCase("an_eviction_reaches_each_holder")]
     [TestCase("any_value_can_be_read")]
     [TestCase("a_watch_drops_expired_records 1")]
     [TestCase("a_watch_drops_expired_records 10001")]

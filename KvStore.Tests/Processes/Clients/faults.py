@@ -141,6 +141,8 @@ async def blocked_loop() -> None:
         async with impatient.lock(key + "free", wait=0):
             await asyncio.to_thread(until, lambda: web.problem is None)
         assert await held.lost.wait()
+        # After an explicit release, the end of the block reports no loss.
+        await held.release()
 
 
 def in_child(check: Callable[[], object]) -> int:

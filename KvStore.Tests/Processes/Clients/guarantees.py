@@ -4,6 +4,8 @@ Arguments: the ports of each node as NATIVE,API,ETCD and joined by spaces, a fun
 """
 
 import itertools
+import os
+import subprocess
 import sys
 import time
 import uuid
@@ -114,6 +116,32 @@ def a_lock_has_one_holder() -> None:
         holder("release", ETCD)
         while HTTP("get", ETCD):
             time.sleep(0.05)
+
+
+def no_write_breaks_a_lock() -> None:
+    assert HTTP("lock", ETCD, 600)
+    holder = HTTP("get", ETCD)
+    writes = ("put", ETCD, "v"), ("batch", [{"op": "delete", "key": ETCD}]), ("delete", ETCD)
+    for kv, write in [*itertools.product([HTTP], writes[:2]), *itertools.product(CLIENTS, writes)]:
+        try:
+            refusal = kv(*write)
+        except (KvdError, AssertionError) as error:
+            refusal = error
+        assert "lock KEY --evict" in str(refusal) and HTTP("get", ETCD) == holder, (kv.name, refusal)
+    GATEWAY("put", ETCD, "etcd's rules")
+    assert HTTP("get", ETCD) == "etcd's rules"
+
+
+def an_eviction_reaches_each_holder() -> None:
+    def check(kv: Interface) -> None:
+        key = ETCD + kv.name
+        assert kv("lock", key, 10)
+        command = [os.environ["KVCTL"], "--endpoints", f"127.0.0.1:{NODES[0][0]}", "lock", key, "--evict"]
+        subprocess.run(command, check=True)
+        while not kv("is_lost", key):
+            time.sleep(0.1)
+
+    through(CLIENTS, check)
 
 
 def a_watch_drops_expired_records(fillers: str) -> None:

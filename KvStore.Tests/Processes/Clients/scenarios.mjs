@@ -67,6 +67,9 @@ async function data() {
   if (cluster) await assert.rejects(new Client([`${urls[1]}/wrong`]).get(key), { name: "KvdError", outcome: null });
 }
 
+/** The work of a lock that was lost must end with an error. */
+const losing = locked => assert.rejects(locked, { code: "lease_gone" });
+
 async function locks() {
   const key = `${prefix}{job}`;
   const first = await kv.lock(key, async held => {
@@ -75,12 +78,12 @@ async function locks() {
     return held;
   }, { ttlMs: 3000 });
   assert(first.lost.aborted);
-  await kv.lock(key, async held => {
+  await losing(kv.lock(key, async held => {
     assert(held.fence > first.fence);
-    await kv.delete(key);
+    assert(await kv.batch([held.check, { op: "delete", key }]));
     assert(!await kv.batch([held.check, { op: "add", key: `${key}runs` }]));
     if (!held.lost.aborted) await once(held.lost, "abort");
-  }, { ttlMs: 3000, waitMs: 0 });
+  }, { ttlMs: 3000, waitMs: 0 }));
   assert.equal((await kv.get(`${key}runs`)).text, "1");
 }
 
@@ -207,12 +210,12 @@ async function mistakes() {
 
 /** The test rotates the connection string, and ends the old one. */
 async function retired() {
-  await kv.lock(prefix, async held => {
+  await losing(kv.lock(prefix, async held => {
     const watch = kv.watch(`${prefix}none`);
     await watch.next();
     await Promise.all([ready(), assert.rejects(watch.next(), { code: "unauthorized" })]);
     if (!held.lost.aborted) await once(held.lost, "abort");
-  });
+  }));
   await assert.rejects(kv.get(prefix), /kvctl token/);
 }
 
@@ -238,7 +241,7 @@ async function stale() {
 async function outage() {
   const impatient = new Client(cluster, { timeoutMs: 500 });
   let start;
-  await kv.lock(`${prefix}other`, () => impatient.lock(prefix, async held => {
+  await losing(kv.lock(`${prefix}other`, () => impatient.lock(prefix, async held => {
     // With TLS, only an open connection carries a request to a node that hangs. No renewal takes this one.
     const writer = new Client(cluster, { timeoutMs: 2000 });
     await writer.get(prefix);
@@ -248,7 +251,7 @@ async function outage() {
     start = performance.now();
     const code = cluster ? "connection_lost" : /connection_lost|unreachable/;
     await assert.rejects(kv.lock(prefix, assert.fail, { waitMs: 500 }), { code });
-  }, { ttlMs: 3000 }));
+  }, { ttlMs: 3000 })));
   // The wait may take 1.5 s, and the releases 0.5 s and 2 s. The rest is for a busy machine.
   assert(performance.now() - start < 6000);
 }

@@ -64,6 +64,31 @@ internal sealed class LockCommandTests : ServiceFixture
     }
 
     [Test]
+    public void No_command_breaks_a_lock_and_a_prefix_deletion_takes_all_else()
+    {
+        var (key, web) = ($"{Key}/lock", $"{Key}/web");
+        using var holder = Start(["lock", key, "--value", "blue", .. Obedient]).Prints("running");
+        using var registered = Start(["register", web, "v", .. Obedient]).Prints("running");
+        string[] lines =
+        [
+            "kvctl put $KEY/lock v --yes", "kvctl delete $KEY/lock --yes", "kvctl delete $KEY/lock --fast --yes",
+            "echo '{\"op\":\"delete\",\"key\":\"'$KEY'/lock\"}' | kvctl batch -",
+            "echo lock=v | kvctl import - --format env --prefix $KEY/ --yes",
+        ];
+        foreach (var refused in lines.Select(Shell))
+            (refused.ExitCode, refused.Error.Contains("lock KEY --evict")).ShouldBe((2, true), refused.ToString());
+
+        Run("lock", web, "--evict").ExitCode.ShouldBe(10, "a registration has no holder that would stop");
+        Run("put", $"{Key}/cache", "v");
+        var deletion = Run("delete", "--prefix", $"{Key}/");
+        (deletion.ExitCode, deletion.Out.Split('\n')[0]).ShouldBe((10, "Records deleted: 2."), deletion.Error);
+        deletion.Error.ShouldContain($"kept the held lock '{key}'. 'kvctl lock KEY --evict'");
+        (ValueOf(key), ValueOf($"{Key}/cache")).ShouldBe(("blue", null));
+        holder.Type("0\n");
+        holder.End().ExitCode.ShouldBe(0);
+    }
+
+    [Test]
     public void A_plain_record_blocks_a_lock_and_is_not_evicted()
     {
         Run("lock", Key, "--evict").Error.ShouldContain("the lock is not held");

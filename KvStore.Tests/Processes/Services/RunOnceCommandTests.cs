@@ -72,7 +72,7 @@ internal sealed class RunOnceCommandTests : ServiceFixture
     [Test]
     public void A_success_without_the_lock_is_not_recorded()
     {
-        Shell("kvctl run-once $KEY --every 1h -- kvctl delete $KEY").ExitCode.ShouldBe(11);
+        Shell("kvctl run-once $KEY --every 1h -- kvctl delete $KEY --if-held").ExitCode.ShouldBe(11);
         ValueOf(Key).ShouldBeNull();
     }
 

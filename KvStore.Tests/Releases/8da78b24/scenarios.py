@@ -4,6 +4,7 @@ ClientStringTests passes only a dead URL, and has the connection string in the e
 """
 
 import asyncio
+import contextlib
 import gc
 import os
 import signal
@@ -89,15 +90,26 @@ def data():
         assert failure(lambda: Client([urls[1] + "/wrong"]).get(key))[1] is None
 
 
+@contextlib.contextmanager
+def losing():
+    """The block of a lock that was lost must end with an error."""
+    try:
+        yield
+    except KvdError as error:
+        assert error.code == "lease_gone", error
+    else:
+        raise AssertionError("the block has ended without an error")
+
+
 def locks():
     key = prefix + "{job}"
     with kv.lock(key, ttl=3) as first:
         assert failure(lambda: kv.lock(key, wait=3.2))[0] == "condition_failed"
         assert not first.lost.is_set() and kv.batch([first.check, {"op": "add", "key": key + "runs"}])
     assert first.lost.is_set()
-    with kv.lock(key, ttl=3, wait=0) as second:
+    with losing(), kv.lock(key, ttl=3, wait=0) as second:
         assert second.fence > first.fence
-        kv.delete(key)
+        assert kv.batch([second.check, {"op": "delete", "key": key}])
         assert not kv.batch([second.check, {"op": "add", "key": key + "runs"}])
         second.lost.wait()
     assert kv.get(key + "runs").text == "1"
@@ -291,7 +303,7 @@ def mistakes():
 
 def retired():
     """The test rotates the connection string, and ends the old one."""
-    with kv.lock(prefix) as held:
+    with losing(), kv.lock(prefix) as held:
         watch = kv.watch(prefix + "none")
         next(watch)
         print("ready")
@@ -355,7 +367,7 @@ def examples():
 
 def outage():
     impatient = Client(cluster, timeout=0.5)
-    with kv.lock(prefix + "other"), impatient.lock(prefix, ttl=3) as held:
+    with losing(), kv.lock(prefix + "other"), impatient.lock(prefix, ttl=3) as held:
         # With TLS, only an open connection carries a request to a node that hangs. No renewal takes this one.
         writer = Client(cluster, timeout=2)
         writer.get(prefix)

@@ -27,7 +27,7 @@ internal sealed class NewerReleaseTests
     private const int OperationFlags = -8;
 
     [TestCase(EntryKind, 99, "log entry kind 99")]
-    [TestCase(EntryFlags, 8, "log entry flag 8")]
+    [TestCase(EntryFlags, 16, "log entry flag 16")]
     [TestCase(OperationKind, 9, "operation 9")]
     [TestCase(Condition, 6, "condition 6")]
     [TestCase(OperationFlags, 64, "operation flag 64")]

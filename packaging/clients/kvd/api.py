@@ -115,6 +115,7 @@ class AsyncClient:
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> _Acquiring[AsyncLock]:
         """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
 
+        The end of the block raises "lease_gone" if the lock was lost.
         An outage prolongs the wait by up to a second. A `wait` of 0 makes one request, with the usual timeout.
         """
         return _Acquiring(AsyncLock(self, key, ttl)._acquire(_seconds("wait", wait, least=-math.inf)))
@@ -214,7 +215,10 @@ class Client:
         return _items(_Watch(self._inner._nodes, _prefix(prefix), stale_ok).next)
 
     def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:
-        """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`."""
+        """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
+
+        The end of the block raises "lease_gone" if the lock was lost.
+        """
         return Lock(_run(self._inner.lock(key, ttl, wait)))
 
     def grant(self, name: str, ttl: float = 15) -> Lease:

@@ -174,6 +174,19 @@ class AsyncLock(AsyncLease):
     fence: int
     check: dict[str, str]
     _renewal_path = "locks/"
+    _is_given_up = False
+
+    async def release(self) -> None:
+        """If the cluster does not answer soon, the lease expires. The block's end then reports no loss."""
+        self._is_given_up = True
+        await super().release()
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        is_lost = self._owner == self._nodes.pool.owner and not self._is_given_up and self.lost.is_set()
+        self._is_given_up = True
+        await super().__aexit__(kind)
+        if is_lost and kind is None:
+            raise KvdError("lease_gone", "the lock was lost before its block ended: another holder may have run")
 
     async def _acquire(self, wait: float) -> AsyncLock:
         until = time.monotonic() + wait

@@ -6,7 +6,7 @@ import {
 } from "./arguments.mjs";
 import { RETURNED, abortable, onAbort } from "./cancellation.mjs";
 import { field, get, recordOf, revisionOf } from "./documents.mjs";
-import { unlessConditionFails } from "./errors.mjs";
+import { KvdError, unlessConditionFails } from "./errors.mjs";
 import { Holder } from "./leases.mjs";
 import { Nodes } from "./routing.mjs";
 import { scanRecords } from "./scans.mjs";
@@ -116,7 +116,11 @@ export class Client {
   async lock(key, work, options = {}) {
     const { waitMs = Infinity, ...rest } = only(options, "ttlMs", "waitMs", "signal");
     const holder = new Holder(this.#nodes, key, work, rest);
-    return holder.during(await holder.lock(milliseconds("waitMs", waitMs, -Infinity)), work);
+    return holder.during(await holder.lock(milliseconds("waitMs", waitMs, -Infinity)), async held => {
+      const result = await work(held);
+      if (!held.lost.aborted) return result;
+      throw new KvdError("lease_gone", "the lock was lost before its work ended: another holder may have run");
+    });
   }
 
   /**

@@ -17,7 +17,8 @@ namespace KvStore.Core.Node.Leases.Replicas;
 /// the renewal, whatever the wall clocks say. A leader times a version that it has not seen applied from when it finds it in the store. The revocation names
 /// the version, so it fails if a renewal enters the log first.
 /// </remarks>
-internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admission)
+/// <param name="isEmpty">Whether the replica has applied no entry yet.</param>
+internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admission, bool isEmpty)
 {
     private const long SecondNs = 1_000_000_000;
 
@@ -28,6 +29,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
     private const int RevocationsPerTick = 1_000;
 
     private readonly Dictionary<ulong, Timer> _timers = [];
+    private KnownLocks _locks = new();
     private LeaseQuota _quota = new(Limits.LeasesPerPartition);
     private LeaseQuota _etcdQuota = new(LeaseQuota.EtcdLeases);
 
@@ -36,6 +38,9 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
 
     /// <summary>Whether every stored lease has a timer.</summary>
     private bool _isComplete;
+
+    /// <summary>Whether the replica has applied its whole log, so that it knows all leases without a scan.</summary>
+    private bool _hasSeenAll = isEmpty;
 
     private long _scanAtNs;
     private long _nextDueNs = long.MaxValue;
@@ -70,6 +75,29 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
         return null;
     }
 
+    /// <summary>A fast write cannot fail once it is logged, so the locks that this replica knows decide now.</summary>
+    public WriteEnd? BreachOf(PendingWrite write)
+    {
+        _locks.Forget(replica.Raft.Applied);
+        return write is { Fast: true, SparesLocks: true } && _locks.FirstChangeIn(write) is { } position
+            ? WriteEnd.Refused(WriteVerdict.ConditionFailed) with { FailedAt = position, Failure = OperationFailure.LockHeld }
+            : null;
+    }
+
+    /// <summary>Whether a write needs <see cref="EntryHeader.GuardsLocks"/>, because it may concern a lock.</summary>
+    public bool Guards(PendingWrite write)
+    {
+        if (write.Fast || !write.SparesLocks || shard.Context.Topology.Level.Number < FeatureLevel.GuardedLocks) return false;
+        var knowsAll = (_isComplete || _hasSeenAll) && replica.Raft.Log.TermAt(replica.Raft.Applied) == replica.Raft.Term;
+        if (!knowsAll || _locks.FirstChangeIn(write) is not null) return true;
+        foreach (var operation in EntryOperations.Of(write.Payload))
+            if (operation.Kind is WriteKind.Grant or WriteKind.Renew) return true;
+        return false;
+    }
+
+    /// <inheritdoc cref="KnownLocks.OnLogged"/>
+    public void OnLogged(LogIndex index, ReadOnlySpan<byte> payload) => _locks.OnLogged(index, payload);
+
     /// <summary>
     /// Returns true for a lease's first renewal, if it comes right after the grant. Its client is still acquiring the
     /// lease, and waits for the answer. It returns true only once for a lease, however often the client renews.
@@ -88,7 +116,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
 
     public void OnApplied(LeaseChange change)
     {
-        if (change.Lease is { } lease) Start(lease, change.IsGrant);
+        if (change.Lease is { } lease) Start(lease, change.IsGrant, change.IsRenewed ? null : _timers.GetValueOrDefault(lease.Id)?.DueNs);
         else
         {
             Stop(change.Id);
@@ -101,13 +129,14 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
     {
         _timers.Clear();
         (_quota, _etcdQuota) = (new LeaseQuota(Limits.LeasesPerPartition), new LeaseQuota(LeaseQuota.EtcdLeases));
-        (_isComplete, _revokedDuringScan) = (false, null);
+        (_isComplete, _hasSeenAll, _revokedDuringScan, _locks) = (false, false, null, new());
         Report(0);
     }
 
     public void Tick()
     {
         var (nowNs, term) = (shard.NowNs, replica.Raft.Term);
+        _locks.Forget(replica.Raft.Applied);
         Report(replica.Raft.Role == RaftRole.Leader ? _timers.Count : 0);
         if (!admission.TakesRenewals)
         {
@@ -124,11 +153,12 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
     private LeaseQuota QuotaOf(ReadOnlySpan<byte> name) => name.SequenceEqual(EtcdKeys.Prefix) ? _etcdQuota : _quota;
 
     /// <summary>It reads the clock again, because the shard's cached time may be older than the entry.</summary>
-    private void Start(Lease lease, bool isGrant = false)
+    private void Start(Lease lease, bool isGrant = false, long? dueNs = null)
     {
         Stop(lease.Id);
+        if (lease.IsLock) _locks.Add(lease.Name, 1);
         QuotaOf(lease.Name).Add(lease.Owner, 1);
-        var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
+        var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = dueNs ?? shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
         _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
 
         // A routine renewal comes after a fifth of the time to live.
@@ -137,7 +167,9 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
 
     private void Stop(ulong id)
     {
-        if (_timers.Remove(id, out var timer)) QuotaOf(timer.Lease.Name).Add(timer.Lease.Owner, -1);
+        if (!_timers.Remove(id, out var timer)) return;
+        QuotaOf(timer.Lease.Name).Add(timer.Lease.Owner, -1);
+        if (timer.Lease.IsLock) _locks.Add(timer.Lease.Name, -1);
     }
 
     private void RevokeExpired(long nowNs)

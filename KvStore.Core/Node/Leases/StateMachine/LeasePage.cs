@@ -44,7 +44,12 @@ internal static class LeasePage
             if (records.TryGet(key, includeOverlay: false, out var header) && header.Lease == lease.Id) attached++;
         var info = new LeaseInfo { Id = lease.Id, Name = lease.Name, TtlMs = (ulong)lease.TtlMs, Keys = attached, Owner = lease.Owner };
         return records.TryGet(lease.Name, includeOverlay: false, out var named, out var value) && named.Lease == lease.Id
-            ? info with { Fence = named.Revision.Timestamp.Ticks, Value = value[..Math.Min(value.Length, LeaseInfo.ValueBytes)].ToArray() }
+            ? info with
+            {
+                Fence = named.Revision.Timestamp.Ticks,
+                Value = value[..Math.Min(value.Length, LeaseInfo.ValueBytes)].ToArray(),
+                IsLock = lease.IsLock,
+            }
             : info;
     }
 }

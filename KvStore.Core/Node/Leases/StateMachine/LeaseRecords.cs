@@ -13,6 +13,12 @@ internal sealed record Lease(ulong Id, byte[] Name, long TtlMs, Primitives.Versi
 {
     /// <summary>The name of the token that granted it. Empty without a token, and below feature level 3.</summary>
     public string Owner { get; init; } = "";
+
+    /// <summary>Whether the record under its name is a lock. False below feature level 8.</summary>
+    public bool IsLock { get; init; }
+
+    /// <summary>Whether its lock was evicted. It can then no longer be renewed.</summary>
+    public bool IsEvicted { get; init; }
 }
 
 /// <summary>Who has attached a key to a lease.</summary>
@@ -32,12 +38,16 @@ internal enum Attacher
 /// <summary>A key in a list of a lease.</summary>
 internal readonly record struct ListedKey(byte[] Key, Attacher By = Attacher.Unknown);
 
-/// <summary>An entry has granted, renewed or revoked a lease.</summary>
+/// <summary>An entry has granted, renewed, evicted or revoked a lease.</summary>
 /// <param name="Lease">Null if it is gone.</param>
-internal sealed record LeaseChange(ulong Id, Lease? Lease, bool IsGrant);
+internal sealed record LeaseChange(ulong Id, Lease? Lease, bool IsGrant)
+{
+    /// <summary>False if the lease keeps its remaining time.</summary>
+    public bool IsRenewed { get; init; } = true;
+}
 
 /// <summary>
-/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u56), the owner with its length (u8),
+/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u48), flags (u8), the owner with its length (u8),
 /// and the name. 'a' and the id lists the attached keys, each with
 /// its length (14 bits of a u16, below the <see cref="Attacher"/>).
 /// The list may name keys that have left, so that a plain write need not read it.
@@ -53,7 +63,10 @@ internal static class LeaseRecords
 
     private const byte LeasePrefix = (byte)'l';
     private const byte KeysPrefix = (byte)'a';
-    private const int TtlBytes = 7;
+    private const int FlagsAt = 6;
+    private const int OwnerLengthAt = 7;
+    private const int LockFlag = 1;
+    private const int EvictedFlag = 2;
     private const int LengthBits = 14;
 
     public static byte[] KeyOf(ulong id) => KeyOf(LeasePrefix, id);
@@ -78,15 +91,21 @@ internal static class LeaseRecords
     {
         byte[] value = [.. new byte[sizeof(long)], .. Encoding.ASCII.GetBytes(lease.Owner), .. lease.Name];
         BinaryPrimitives.WriteInt64LittleEndian(value, lease.TtlMs);
-        value[TtlBytes] = (byte)lease.Owner.Length;
+        value[FlagsAt] = (byte)((lease.IsLock ? LockFlag : 0) | (lease.IsEvicted ? EvictedFlag : 0));
+        value[OwnerLengthAt] = (byte)lease.Owner.Length;
         return value;
     }
 
     public static Lease LeaseIn(ulong id, ReadOnlySpan<byte> value, Primitives.Version version)
     {
-        var nameAt = sizeof(long) + value[TtlBytes];
-        var ttlMs = BinaryPrimitives.ReadInt64LittleEndian(value) & ((1L << (8 * TtlBytes)) - 1);
-        return new Lease(id, value[nameAt..].ToArray(), ttlMs, version) { Owner = Encoding.ASCII.GetString(value[sizeof(long)..nameAt]) };
+        var nameAt = sizeof(long) + value[OwnerLengthAt];
+        var ttlMs = BinaryPrimitives.ReadInt64LittleEndian(value) & ((1L << (8 * FlagsAt)) - 1);
+        return new Lease(id, value[nameAt..].ToArray(), ttlMs, version)
+        {
+            Owner = Encoding.ASCII.GetString(value[sizeof(long)..nameAt]),
+            IsLock = (value[FlagsAt] & LockFlag) != 0,
+            IsEvicted = (value[FlagsAt] & EvictedFlag) != 0,
+        };
     }
 
     /// <summary>Returns a write's operations with the owner in each grant.</summary>

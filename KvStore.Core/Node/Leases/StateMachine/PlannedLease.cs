@@ -26,6 +26,9 @@ internal sealed class PlannedLease
     private Lease? _lease;
     private bool _isLeaseChanged;
 
+    /// <summary>Whether the time to live begins again.</summary>
+    private bool _isRenewed;
+
     /// <param name="caller">Null if the entry names none. Then everything is allowed.</param>
     public PlannedLease(PlannedRecords records, ulong id, LeaseCaller? caller)
     {
@@ -48,22 +51,34 @@ internal sealed class PlannedLease
     public OperationFailure? Grant(byte[] name, long ttlMs, string owner)
     {
         if (_lease is not null) return OperationFailure.LeaseExists;
-        (_lease, _lists[First], _isLeaseChanged) = (new Lease(_id, name, ttlMs, default) { Owner = owner }, [], true);
+        (_lease, _lists[First], _isRenewed) = (new Lease(_id, name, ttlMs, default) { Owner = owner }, [], true);
         return null;
     }
 
     /// <param name="name">It must be that of the grant, because the caller's token was checked against it.</param>
-    public OperationFailure? Renew(ReadOnlySpan<byte> name)
+    public OperationFailure? Renew(ReadOnlySpan<byte> name) =>
+        Touch(name) ?? (_lease!.IsEvicted ? OperationFailure.Evicted : null);
+
+    /// <summary>Whether the lease is that of a lock with this key.</summary>
+    public bool Locks(ReadOnlySpan<byte> key) => _lease is { IsLock: true } && key.SequenceEqual(_lease.Name);
+
+    /// <summary>Marks the lease if the next operation acquires, confirms or evicts its lock.</summary>
+    public void NoteLock(in WriteOperationView operation)
     {
-        if (_lease is null || !name.SequenceEqual(_lease.Name)) return OperationFailure.LeaseGone;
-        if (HasForbiddenKey()) return OperationFailure.LeaseDenied;
-        _isLeaseChanged = true;
-        return null;
+        if (_lease is null || !operation.Key.SequenceEqual(_lease.Name)) return;
+        var isOwnPut = operation.Kind == WriteKind.Put && operation.Lease == _id;
+        var acquires = isOwnPut && Before.IsNone && operation.ConditionKind == ConditionKind.IfAbsent;
+
+        // A lock that is older than feature level 8 gets its mark with a renewal.
+        var confirms = _isRenewed && !_lease.IsLock && LockGuard.IsHolderCheck(operation) && IsAttached(_lease.Name);
+        if (acquires || confirms) _lease = _lease with { IsLock = true };
+        else if (isOwnPut && _lease is { IsLock: true, IsEvicted: false } && IsRewrite(operation))
+            (_lease, _isLeaseChanged) = (_lease with { IsEvicted = true }, true);
     }
 
     public OperationFailure? Revoke(in WriteOperationView operation)
     {
-        if (Renew(operation.Key) is { } failure) return failure;
+        if (Touch(operation.Key) is { } failure) return failure;
         if (!WriteEntry.Holds(operation, !Before.IsNone, Before)) return OperationFailure.Condition;
         var listed = new List<byte[]>();
         foreach (var place in Places())
@@ -100,13 +115,26 @@ internal sealed class PlannedLease
     public LeaseChange? Apply(PartitionStore store, in CommittedEntry entry)
     {
         foreach (var place in _changed) Put(store, entry.Revision, KeyOf(place), _lists[place] is [_, ..] keys ? LeaseRecords.ValueOf(keys) : null);
-        if (!_isLeaseChanged) return null;
+        if (!_isLeaseChanged && !_isRenewed) return null;
         Put(store, entry.Revision, LeaseRecords.KeyOf(_id), _lease is null ? null : LeaseRecords.ValueOf(_lease));
-        return new LeaseChange(_id, _lease is null ? null : _lease with { Version = entry.Version }, Before.IsNone);
+        return new LeaseChange(_id, _lease is null ? null : _lease with { Version = entry.Version }, Before.IsNone) { IsRenewed = _isRenewed };
     }
 
     private static void Put(PartitionStore store, Revision entry, byte[] key, byte[]? value) =>
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, 0, IsTombstone: value is null));
+
+    private OperationFailure? Touch(ReadOnlySpan<byte> name)
+    {
+        if (_lease is null || !name.SequenceEqual(_lease.Name)) return OperationFailure.LeaseGone;
+        if (HasForbiddenKey()) return OperationFailure.LeaseDenied;
+        _isRenewed = true;
+        return null;
+    }
+
+    /// <summary>Whether a put changes only the revision that it requires. That is how `lock --evict` writes.</summary>
+    private bool IsRewrite(in WriteOperationView put) => put.ConditionKind == ConditionKind.IfRevision
+        && _records.Find(_lease!.Name, put.Value.Length) is { Value: { } value } record && record.Lease == _id
+        && put.Value.SequenceEqual(value);
 
     /// <summary>
     /// Whether a renewal or a revocation would reach a key that the caller may not write. For the owner, only the keys

@@ -143,6 +143,9 @@ public sealed class PendingWrite
     /// <summary>Whether it renews a lease, and otherwise only checks conditions. Flush and compaction do not delay such a write.</summary>
     public bool IsRenewal { get; init; }
 
+    /// <summary>Whether it must leave held locks alone. The etcd listener keeps etcd's rules instead.</summary>
+    public bool SparesLocks { get; init; }
+
     /// <summary>Whether this node takes the write by itself, because it cannot reach a leader. Only a fast write can be detached.</summary>
     public bool IsDetached { get; init; }
 

@@ -40,6 +40,7 @@ internal sealed class WriteChecks(
     public WriteEnd? RefusalOf(PendingWrite write, LeaseTimers leases)
     {
         if ((FaultOf(write) ?? leases.RefusalOf(write)) is { } verdict) return WriteEnd.Refused(verdict);
+        if (leases.BreachOf(write) is { } breach) return breach;
         var cause = write.Records is { MustReadAgain: true } ? OverloadCause.DiskReads
             : write.IsDetached ? DetachedLimit()
             : !write.IsRenewal ? LimitOf(write.EntryLength, hasHistory: write.NoteBytes > 0)

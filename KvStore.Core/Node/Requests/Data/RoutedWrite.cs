@@ -81,6 +81,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.LeaseDenied => (KvError.Unauthorized,
                 "permission denied: the token may not write one of the keys of this lease. "
                 + "Grant another lease, or give the token the right with 'sudo kvctl token update --add-prefix'"),
+            OperationFailure.LockHeld => (KvError.InvalidRequest, $"{KeyAt(end.FailedAt) ?? "the key"} is a lock that is held"),
+            OperationFailure.Evicted => (KvError.ConditionFailed, "the lock was evicted"),
             OperationFailure.LeaseExists => (KvError.ConditionFailed, "a lease with this id exists"),
             OperationFailure.LeaseFull => (KvError.TooLarge,
                 $"a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
@@ -96,7 +98,13 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         };
         var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
         var refusal = Failure.Refusal(code, message, hasEffect: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt };
-        End(end.Failure is OperationFailure.BelowMin or OperationFailure.AboveMax ? refusal with { Advice = "the counter is unchanged" } : refusal);
+        End(end.Failure switch
+        {
+            OperationFailure.BelowMin or OperationFailure.AboveMax => refusal with { Advice = "the counter is unchanged" },
+            OperationFailure.LockHeld => refusal with { Advice = ErrorReply.HeldLockAdvice },
+            OperationFailure.Evicted => refusal with { Advice = "stop the work that the lock protects, and release it" },
+            _ => refusal,
+        });
     }
 
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>
@@ -120,6 +128,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             Fast = _mode == WriteMode.Fast,
             IsDetached = _isDetached,
             IsRenewal = _isRenewal,
+            SparesLocks = true,
             DeadlineNs = DeadlineNs,
             Completion = this,
         };
@@ -173,11 +182,20 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
                 ConditionKind.IfPresent => "be present",
                 _ => "have the given revision",
             };
-            return $"'{Utf8Text.Display(operation.Key[..Math.Min(operation.Key.Length, ShownKeyBytes)])}' must {condition}, but ";
+            return $"{Quoted(operation.Key)} must {condition}, but ";
         }
 
         return null;
     });
+
+    private string? KeyAt(int position) => Describe(body =>
+    {
+        foreach (var operation in WriteRequestView.Decode(body))
+            if (position-- == 0) return Quoted(operation.Key);
+        return null;
+    });
+
+    private static string Quoted(ReadOnlySpan<byte> key) => $"'{Utf8Text.Display(key[..Math.Min(key.Length, ShownKeyBytes)])}'";
 
     /// <summary>This decides only whether the entry names its author. The partition's own policies decide whether it is recorded.</summary>
     private static bool HasHistory(Coordinator coordinator, in WriteRequestView view, Author? author) =>

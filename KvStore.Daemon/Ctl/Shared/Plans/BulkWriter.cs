@@ -76,6 +76,9 @@ internal sealed class BulkWriter(
     /// <summary>Gets each key whose condition has failed, unless it has the wanted state anyway. Any thread.</summary>
     public Action<byte[]>? OnConflict { get; init; }
 
+    /// <summary>Gets each key that is left out because it is a held lock. Without it, that fails. Any thread.</summary>
+    public Action<byte[]>? OnLock { get; init; }
+
     /// <summary>Runs before each batch is sent, within the call that adds or flushes records.</summary>
     public Func<Task>? BeforeBatch { get; init; }
 
@@ -220,6 +223,11 @@ internal sealed class BulkWriter(
                 Interlocked.Add(ref _written, count);
                 return;
             }
+            catch (KvException held) when (held is { IsLockHeld: true, Operation: { } position } && OnLock is not null)
+            {
+                batch.Operations = WithoutLock(operations, position);
+                operations.Dispose();
+            }
             catch (KvException exists) when (exists.Code == KvError.ConditionFailed)
             {
                 var isPlain = count == 1 && OnConflict is null && !batch.IsUncertain;
@@ -231,6 +239,18 @@ internal sealed class BulkWriter(
                 Interlocked.Add(ref isOwn ? ref _written : ref _kept, count - batch.Operations.Count);
             }
         }
+    }
+
+    private WriteBatch WithoutLock(WriteBatch operations, int position)
+    {
+        var rest = new WriteBatch();
+        foreach (var operation in operations)
+        {
+            if (position-- == 0) OnLock!(operation.Key.ToArray());
+            else rest.Add(operation);
+        }
+
+        return rest;
     }
 
     private async Task<WriteResult> TryWriteAsync(Batch batch)
