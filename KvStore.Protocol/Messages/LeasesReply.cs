@@ -38,8 +38,8 @@ public sealed record LeaseInfo
 
 /// <summary>
 /// A page of the leases of a partition.
-/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value, string token,
-/// u8 1 = a lock</code>
+/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token,
+/// bytes16 value, string token, u8 1 = a lock</code>
 /// </summary>
 /// <param name="Next">The id at which the next page begins. 0 = this is the last page.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -160,7 +160,6 @@ internal sealed class Replica : IDisposable
 
         // No peer has confirmed our clock, so count on from the last timestamp.
         var ticks = write.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks();
-
         WriteOperationView.MakeExpiriesAbsolute(write.Operations, Context.Clock.TtlBeginsMs(ticks));
         if (write.IsDetached)
         {
@@ -169,13 +168,14 @@ internal sealed class Replica : IDisposable
         }
 
         var header = new EntryHeader(EntryKind.Write, write.Fast, Context.Self, ticks) { IsSystem = write.IsSystem, HasId = EntryHeader.MarksId(payload) };
-        (header with { GuardsLocks = Leases.Guards(write) }).Write(payload);
+        header = header with { GuardsLocks = Leases.Guards(write) };
+        header.Write(payload);
         switch (_raft.Propose(payload.Length, out var index, write.Fast ? _shard.Replication.SendAtMs(_shard.NowMs) : 0))
         {
             case ProposeResult.Accepted:
                 Append(index, payload, write.OwnArray);
                 Applies.Prefetch(index, payload, isAwaited: !write.Fast);
-                if (EntryHeader.Read(payload).GuardsLocks) Leases.OnLogged(index, payload);
+                if (header.GuardsLocks) Leases.OnLogged(index, payload);
                 (write.LoggedNs, Status.LogTicks) = (_shard.NowNs, ticks);
                 InWindow.Add(index, write);
                 Writes.Add(index, _raft.Term, ticks, write);

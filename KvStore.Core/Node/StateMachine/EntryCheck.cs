@@ -3,7 +3,8 @@ namespace KvStore.Core.Node.StateMachine;
 /// <summary>Decides whether an entry from another node may enter the log, and whether this release can apply an entry of the log.</summary>
 public static class EntryCheck
 {
-    private const int KnownFlags = EntryHeader.FastFlag | EntryHeader.IdFlag | EntryHeader.SystemFlag | EntryHeader.LocksFlag;
+    private const int KnownFlags =
+        EntryHeader.FastFlag | EntryHeader.IdFlag | EntryHeader.SystemFlag | EntryHeader.LocksFlag;
 
     /// <summary>
     /// Whether the payload has a header, and then exactly what its kind needs. Other payloads never enter the log, because they could not be applied,

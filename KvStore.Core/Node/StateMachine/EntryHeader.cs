@@ -8,9 +8,10 @@ namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>The fixed part of every entry payload: kind, flags, the node that proposed the entry, and its hybrid timestamp.</summary>
 /// <remarks>
-/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the leader alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: it writes system records;
-/// 8: it guards locks), u16 origin node, u64 timestamp ticks. The rest depends on the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the
-/// WAL, on the wire to the followers, and in memory.
+/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the leader alone, "fast"; 2: an <see cref="EntryId"/>
+/// follows; 4: it writes system records; 8: it guards locks), u16 origin node, u64 timestamp ticks. The rest depends on
+/// the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the WAL, on the wire to the followers, and in
+/// memory.
 /// </remarks>
 public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
 {
@@ -39,7 +40,8 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     public void Write(Span<byte> destination)
     {
         destination[0] = (byte)Kind;
-        destination[1] = (byte)((Fast ? FastFlag : 0) | (HasId ? IdFlag : 0) | (IsSystem ? SystemFlag : 0) | (GuardsLocks ? LocksFlag : 0));
+        destination[1] = (byte)((Fast ? FastFlag : 0) | (HasId ? IdFlag : 0) | (IsSystem ? SystemFlag : 0)
+            | (GuardsLocks ? LocksFlag : 0));
         BinaryPrimitives.WriteUInt16LittleEndian(destination[2..], Origin.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(destination[4..], Ticks);
     }

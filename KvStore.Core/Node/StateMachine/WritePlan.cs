@@ -64,7 +64,8 @@ internal sealed class WritePlan
         var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header);
         plan._records.KeyHistory?.ReadNote(EntryOperations.Of(payload));
         plan._caller = LeaseCaller.In(EntryOperations.Of(payload).Trailer);
-        if (header.GuardsLocks && LockGuard.FirstBreach(EntryOperations.Of(payload), plan._records, plan.LeaseOf) is { } at)
+        if (header.GuardsLocks
+            && LockGuard.FirstBreach(EntryOperations.Of(payload), plan._records, plan.LeaseOf) is { } at)
             plan._failure = (at, OperationFailure.LockHeld);
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
@@ -135,7 +136,8 @@ internal sealed class WritePlan
         if (sum is not null || previous is not null) _results.Add(new ReturnedValues(position, sum, previous));
 
         // A fast write has been acknowledged, so it cannot fail.
-        var expiresInHistory = operation.ExpiryMs != 0 && !_header.Fast && EtcdKeys.Contains(key) && _records.EtcdHistory.IsEnabled;
+        var expiresInHistory =
+            operation.ExpiryMs != 0 && !_header.Fast && EtcdKeys.Contains(key) && _records.EtcdHistory.IsEnabled;
         return failure ?? (expiresInHistory ? OperationFailure.ExpiryInHistory : null);
     }
 

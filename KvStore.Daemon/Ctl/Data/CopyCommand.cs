@@ -53,7 +53,10 @@ internal sealed class CopyCommand : CtlCommand
         context.RetryBriefly();
         await using var client = await context.ConnectAsync();
         await ClusterSurvey.AwaitMergesAsync(client, context);
-        var memory = new ListingMemory(MomentScan.MaxBytes) { Advice = TooLargeAdvice };
+        var memory = new ListingMemory(MomentScan.MaxBytes)
+        {
+            Advice = $"a copy has at most {MaxBytes >> 20} MiB, so {TooLargeAdvice}",
+        };
         var reader = context.AtOneMoment(client, memory, retries: true);
         var source = named.Count > 0 ? ReadAsync(reader, named, from, context) : ScanAsync(reader, from, context);
         var wanted = await LoadAsync(source, from, to, context);
@@ -92,7 +95,8 @@ internal sealed class CopyCommand : CtlCommand
         MomentScan reader, List<ReadOnlyMemory<byte>> keys, byte[] from, CtlContext context)
     {
         foreach (var key in keys)
-            if (RequestFault.OfKey(key.Span) is { } fault) throw new KvException(fault.Code, fault.Message, Outcome.NotApplied);
+            if (RequestFault.OfKey(key.Span) is { } fault)
+                throw new KvException(fault.Code, fault.Message, Outcome.NotApplied);
         var found = await reader.ListAsync(keys.ConvertAll(MomentListing.RangeOf), context.Interrupted);
         foreach (var (key, records) in keys.Zip(found))
         {

@@ -79,7 +79,9 @@ internal sealed class ScanCommand : CtlCommand
         }
     }
 
-    /// <summary>Reads a whole hash tag at one moment. Otherwise the next page is prefetched while one is printed.</summary>
+    /// <summary>
+    /// Reads a whole hash tag at one moment. Otherwise the next page is prefetched while one is printed.
+    /// </summary>
     private static IAsyncEnumerable<ScanPage> PagesAsync(
         KvClient client, ScanRequest request, long? limit, CtlContext context)
     {
@@ -98,7 +100,8 @@ internal sealed class ScanCommand : CtlCommand
             .PagesAsync(request with { LimitRecords = Limits.ScanRecords }, context.Interrupted);
     }
 
-    private static async Task PrintAsync(KvClient client, ScanRequest request, long? most, Form form, CtlContext context)
+    private static async Task PrintAsync(
+        KvClient client, ScanRequest request, long? most, Form form, CtlContext context)
     {
         var limit = most ?? long.MaxValue;
         var left = limit;

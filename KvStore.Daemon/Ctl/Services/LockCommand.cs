@@ -66,7 +66,8 @@ internal sealed class LockCommand : CtlCommand
             var options = new WriteOptions(Condition: WriteCondition.IfRevision(holder.Revision)) { Lease = holder.Lease };
             var result = await client.PutAsync(key, holder.Value, options, context.Interrupted);
             var (elapsedUs, nodes) = ((long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, await names.GetAsync());
-            var (name, written) = (ServiceStatus.Text(holder.Value), WriteDocument.Json(key, WriteKind.Put, result, nodes, elapsedUs, default));
+            var name = ServiceStatus.Text(holder.Value);
+            var written = WriteDocument.Json(key, WriteKind.Put, result, nodes, elapsedUs, default);
             context.Print(written, isGuarded ? $"evicted {name}: it stops at its next renewal\n" : "");
             if (isGuarded) return ExitCode.Done;
             context.Say($"kvctl: {name} stops only if it holds a lock with kvctl or .NET. The record may be a "
@@ -82,7 +83,9 @@ internal sealed class LockCommand : CtlCommand
             context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
     }
 
-    /// <summary>Whether the nodes know the record as a lock. Only then do they refuse the renewals of any client.</summary>
+    /// <summary>
+    /// Whether the nodes know the record as a lock. Only then do they refuse the renewals of any client.
+    /// </summary>
     private static async Task<bool> IsGuardedAsync(KvClient client, byte[] key, ulong lease, CtlContext context)
     {
         var request = new LeasesRequest(KeyPartition.Of(key, client.KnownTopology!.PartitionCount), key, From: lease);

@@ -8,7 +8,8 @@ import { showAffectedServices } from './services.js';
 const heldLock = "This is a held lock, so the page leaves it alone. 'kvctl lock KEY --evict' ends it safely.";
 
 /** A node would accept an edit of a lock, because the edit names its lease. */
-const isLock = async (key, lease, signal) => (await leases(key, signal)).some(each => each.lease === lease && each.lock);
+const isLock = async (key, lease, signal) =>
+  (await leases(key, signal)).some(each => each.lease === lease && each.lock);
 
 /** The warning before a record is replaced or deleted. It is empty if the key's history would keep the value. */
 const lossOf = async ({ key, value, lease }, signal) => {

@@ -25,7 +25,8 @@ internal sealed class MomentListing
     public IReadOnlyList<PartitionListing> Partitions { get; }
 
     /// <summary>Returns the range that has only one key.</summary>
-    public static ScanRequest RangeOf(ReadOnlyMemory<byte> key) => new() { Prefix = key, End = (byte[])[.. key.Span, 0] };
+    public static ScanRequest RangeOf(ReadOnlyMemory<byte> key) =>
+        new() { Prefix = key, End = (byte[])[.. key.Span, 0] };
 
     /// <summary>Returns the records of each range in key order. All partitions must be complete.</summary>
     public IEnumerable<ScanRecord>[] End()
@@ -40,7 +41,8 @@ internal sealed class MomentListing
     }
 
     private static IEnumerable<ushort> PartitionsOf(ScanRequest range, int partitions) =>
-        KeyPartition.HasTag(range.Prefix.Span) || (range.End.Span is [.. var key, 0] && key.SequenceEqual(range.Prefix.Span))
+        KeyPartition.HasTag(range.Prefix.Span)
+        || (range.End.Span is [.. var key, 0] && key.SequenceEqual(range.Prefix.Span))
             ? [KeyPartition.Of(range.Prefix.Span, partitions)]
             : Enumerable.Range(0, partitions).Select(number => (ushort)number);
 }

@@ -21,7 +21,9 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
     /// <summary>Is called with the size of each reply's records.</summary>
     public Action<long>? Received { get; init; }
 
-    /// <summary>Is called if pages of several moments are joined, because a read that may be stale meets an outage.</summary>
+    /// <summary>
+    /// Is called if pages of several moments are joined, because a read that may be stale meets an outage.
+    /// </summary>
     public Action? Joining { get; init; }
 
     /// <summary>Whether a scan is of one partition, and names no page.</summary>
@@ -69,7 +71,8 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
     /// moment.
     /// </summary>
     /// <exception cref="KvException">The cluster has failed, or the records exceed the memory.</exception>
-    public Task<IEnumerable<ScanRecord>[]> ListAsync(IReadOnlyList<ScanRequest> ranges, CancellationToken cancellation) =>
+    public Task<IEnumerable<ScanRecord>[]> ListAsync(
+        IReadOnlyList<ScanRequest> ranges, CancellationToken cancellation) =>
         RunAsync(ranges, Retry, cancellation);
 
     private static bool MayBeStale(ScanRequest request) =>
@@ -102,18 +105,24 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
         await Retry(FetchAsync, cancellation).ConfigureAwait(false);
         return page!;
 
-        async Task FetchAsync() => page = await client.ScanPageAsync(request, default, cancellation).ConfigureAwait(false);
+        async Task FetchAsync() =>
+            page = await client.ScanPageAsync(request, default, cancellation).ConfigureAwait(false);
     }
 
     private async Task<IEnumerable<ScanRecord>[]> RunAsync(
         IReadOnlyList<ScanRequest> ranges, Func<Func<Task>, CancellationToken, Task> retry,
         CancellationToken cancellation)
     {
-        var topology = client.KnownTopology ?? await client.FetchTopologyAsync(default, cancellation).ConfigureAwait(false);
+        var topology = client.KnownTopology
+            ?? await client.FetchTopologyAsync(default, cancellation).ConfigureAwait(false);
         var polls = new ClientPolls(client, topology);
         var primaries = await polls.PrimariesAsync(default, cancellation).ConfigureAwait(false);
         var listing = new MomentListing(ranges, primaries, memory);
-        var options = new ParallelOptions { MaxDegreeOfParallelism = PartitionsAtOnce, CancellationToken = cancellation };
+        var options = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = PartitionsAtOnce,
+            CancellationToken = cancellation,
+        };
         await Parallel.ForEachAsync(listing.Partitions, options, async (partition, stop) =>
         {
             while (!partition.IsComplete)

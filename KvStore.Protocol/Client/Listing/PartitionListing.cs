@@ -51,11 +51,14 @@ internal sealed class PartitionListing(ushort partition, int partitions, RangeCo
         get
         {
             var index = Index;
-            return Array.Find(copies, copy => !copy.IsListed) ?? Array.Find(copies, copy => copy.Position.Index < index);
+            return Array.Find(copies, copy => !copy.IsListed)
+                ?? Array.Find(copies, copy => copy.Position.Index < index);
         }
     }
 
-    /// <summary>Takes the reply to <see cref="Poll"/>. Returns whether the listing has come closer to its end.</summary>
+    /// <summary>
+    /// Takes the reply to <see cref="Poll"/>. Returns whether the listing has come closer to its end.
+    /// </summary>
     /// <exception cref="KvException">The records are too large, or the listing has begun too often.</exception>
     public bool OnReply(ChangesReply reply)
     {

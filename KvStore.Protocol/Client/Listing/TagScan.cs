@@ -6,15 +6,16 @@ namespace KvStore.Protocol.Client.Listing;
 /// <summary>An application's scan of one hash tag, at one moment.</summary>
 internal static class TagScan
 {
-    private const string Advice =
-        $"read pages with {nameof(KvClient.ScanAsync)} or {nameof(KvClient.ScanPageAsync)}, which may show half a batch";
+    private const string Advice = "read pages with ScanAsync or ScanPageAsync, which may show half a batch";
 
     public static IAsyncEnumerable<ScanPage> ReadAsync(
         IKvClient client, ScanRequest request, CancellationToken cancellation) => client is KvClient direct
         ? new MomentScan(direct, new(MomentScan.MaxBytes) { Advice = Advice }).PagesAsync(request, cancellation)
         : WatchAsync(client, request, cancellation);
 
-    /// <summary>A wrapper around a client passes no polls on, but the first update of a watch has the same records.</summary>
+    /// <summary>
+    /// A wrapper around a client passes no polls on, but the first update of a watch has the same records.
+    /// </summary>
     private static async IAsyncEnumerable<ScanPage> WatchAsync(
         IKvClient client, ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation)
     {

@@ -319,15 +319,18 @@ internal sealed class FallbackTests
         Eventually.Holds(() => cluster.Operate("get", $"{Prefix}A", "--nearest").Out == "1\n");
         cluster["n2"].Kill();
         cluster["n3"].Kill();
-        Eventually.Holds(() => Exec(), run => run.Out == "1\n" && run.Error.Length > 0);
+        Eventually.Holds(ExecStale, run => run.Out == "1\n" && run.Error.Length > 0);
         Store.Save(FallbackFileTests.One($"{Prefix}A", "0"));
-        using (var settings = Configure()) (Exec().Out, settings["A"]).ShouldBe(("0\n", "0"), "the copy is newer than the replica");
+        using (var settings = Configure()) (ExecStale().Out, settings["A"]).ShouldBe(("0\n", "0"), "the copy is newer");
         File.WriteAllBytes(_path, (Store.Load()! with { SavedAt = DateTimeOffset.UnixEpoch }).Encode()!);
-        using var service = Start().Prints("start 1\n");
-        using (var settings = Configure()) (Exec().Out, settings["A"], Saved).ShouldBe(("1\n", "1", "0"));
+        using var service = Start().Prints("start 0\n");
+        using (var settings = Configure()) (ExecStale().Out, settings["A"], Saved).ShouldBe(("1\n", "1", "0"));
         cluster["n2"].Start();
         Eventually.Holds(() => Saved == "1");
-        service.Out.ShouldBe("start 1\n");
+        service.Out.ShouldBe("start 0\nstart 1\n", "unasked, a service prefers even an old copy to a replica");
+
+        ProcessResult ExecStale() => Kvctl.Run(
+            _token, "exec", "--consistency", "fast", "--env", Prefix, "--fallback", _path, "--", "printenv", "A");
     }
 
     [Test]

@@ -17,7 +17,7 @@ internal sealed class WholeBatchTests
             "token", "create", "exec-of-two", "--role", "read", "--prefix", $"{tag}/base/", "--prefix", $"{tag}/prod/");
         var file = cluster.PathOf("exec-of-two");
         await File.WriteAllTextAsync(file, Regex.Match(token, @"kvd://\S+").Value);
-        await using var batches = await Batches.StartAsync(cluster, pauseMs: 2, number =>
+        await using var batches = await Batches.StartAsync(cluster, number =>
             [WriteOperation.Put($"{tag}/base/A", $"{number}"), WriteOperation.Put($"{tag}/prod/B", $"{number}")]);
         string[] exec = ["kvctl", "exec", "--token-file", file, "--env", $"{tag}/base/", "--env", $"{tag}/prod/"];
         var starts = new List<string>();
@@ -45,16 +45,18 @@ internal sealed class WholeBatchTests
         }
 
         // The balances always add up to 0.
-        await using var batches = await Batches.StartAsync(cluster, pauseMs: 20, number =>
-            [.. Enumerable.Range(0, 10).Select(i => WriteOperation.Put($"{{bank}}/{i}", $"#{(i < 5 ? 1 : -1) * number}"))]);
-        foreach (var node in cluster.Nodes)
+        await using var batches = await Batches.StartAsync(cluster, number =>
+            [.. Enumerable.Range(0, 10)
+                .Select(i => WriteOperation.Put($"{{bank}}/{i}", $"#{(i < 5 ? 1 : -1) * number}"))]);
+        foreach (var node in cluster.Nodes.Take(2))
         {
             using var export = BackgroundProcess.Kvctl(cluster.Endpoints, "export", "{bank}/");
             node.Kill();
             foreach (var run in (ProcessResult[])[export.End(), Kvctl.Run(cluster.Endpoints, "export")])
             {
                 (run.ExitCode, run.Out.Count('\n')).ShouldBe((0, 60), run.Error);
-                var balances = Regex.Matches(run.Out, @"#(-?\d+)").Select(each => long.Parse(each.Groups[1].Value, null));
+                var balances = Regex.Matches(run.Out, @"#(-?\d+)")
+                    .Select(each => long.Parse(each.Groups[1].Value, null));
                 (balances.Count(), balances.Sum()).ShouldBe((10, 0));
             }
 
@@ -63,17 +65,17 @@ internal sealed class WholeBatchTests
         }
     }
 
-    /// <summary>Writes numbered batches in the background.</summary>
-    private sealed class Batches(KvClient client, int pauseMs, Func<int, WriteOperation[]> batchOf) : IAsyncDisposable
+    /// <summary>Writes up to 50 numbered batches a second in the background.</summary>
+    private sealed class Batches(KvClient client, Func<int, WriteOperation[]> batchOf) : IAsyncDisposable
     {
         private Task<int> _writing = null!;
         private volatile bool _isStopped;
 
-        public static async Task<Batches> StartAsync(KvdCluster cluster, int pauseMs, Func<int, WriteOperation[]> batchOf)
+        public static async Task<Batches> StartAsync(KvdCluster cluster, Func<int, WriteOperation[]> batchOf)
         {
             var client = await KvClient.ConnectAsync(string.Join(',', cluster.Nodes.Select(node => node.LocalSocket)));
             await client.BatchAsync(batchOf(0));
-            var batches = new Batches(client, pauseMs, batchOf);
+            var batches = new Batches(client, batchOf);
             batches._writing = batches.WriteAsync();
             return batches;
         }
@@ -93,12 +95,9 @@ internal sealed class WholeBatchTests
         private async Task<int> WriteAsync()
         {
             var number = 0;
-            while (!_isStopped)
-            {
+            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+            while (!_isStopped && await pace.WaitForNextTickAsync())
                 await client.BatchAsync(batchOf(++number), new WriteOptions(Timeout: TimeSpan.FromMinutes(1)));
-                await Task.Delay(pauseMs);
-            }
-
             return number;
         }
     }

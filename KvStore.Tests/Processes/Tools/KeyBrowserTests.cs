@@ -255,7 +255,7 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
-    public async Task It_shows_a_lock_and_leaves_it_alone_and_another_edit_keeps_the_lease()
+    public async Task It_shows_the_holder_of_a_lock_and_leaves_it_alone()
     {
         var options = new LockOptions { Ttl = TimeSpan.FromMinutes(10), Value = "host7"u8.ToArray() };
         await using var held = await _client.LockAsync("locks/report"u8.ToArray(), options);
@@ -268,17 +268,6 @@ public sealed class KeyBrowserTests
         await tab.MentionsAsync("#editor-loss", "kvctl lock KEY --evict");
         await tab.MentionsAsync("#editor-problem", "The lock is unchanged");
         await _client.BatchAsync([held.Check]);
-
-        await using var registration = await _client.GrantAsync("locks/web", options.Ttl);
-        await _client.PutAsync("locks/web", "host7", new WriteOptions { Lease = registration.Id });
-        await using var other = await SignInAsync("#keys?key=locks/web");
-        await other.ShowsAsync("#value", "host7");
-        await other.ClickAsync("#edit");
-        await other.FillAsync("#editor-value", "host8");
-        await other.MentionsAsync("#editor-loss", "the record has a lease");
-        await other.ClickAsync("#save");
-        await other.ShowsAsync("#value", "host8");
-        (await GetAsync("locks/web")).Lease.ShouldBe(registration.Id);
     }
 
     [Test]

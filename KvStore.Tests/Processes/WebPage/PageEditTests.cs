@@ -41,6 +41,19 @@ internal sealed class PageEditTests : PageFixture
     }
 
     [Test]
+    public async Task An_edit_of_a_registration_keeps_its_lease()
+    {
+        await using var lease = await Client.GrantAsync(Key, s_hour);
+        await Client.PutAsync(Key, "x", new WriteOptions { Lease = lease.Id });
+        await using var tab = await OpenKeyAsync();
+        await tab.EditAsync("y");
+        await tab.MentionsAsync("#editor-loss", "the record has a lease");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor, #value", "y");
+        (await StoredAsync()).Lease.ShouldBe(lease.Id);
+    }
+
+    [Test]
     public async Task A_save_without_a_change_writes_nothing()
     {
         await PutAsync("x");

@@ -51,7 +51,7 @@ internal sealed class Tenants(Checks checks, KvdCluster cluster, Credentials hea
         var losses = await heavyLocks.EndAsync();
         if (locks.Any(held => held.Lost.IsCancellationRequested)) losses.Add("a lock of the light client");
         checks.Check($"{scene}: no lock is lost", losses.Count == 0, string.Join("; ", losses));
-        foreach (var held in locks) await held.DisposeAsync();
+        foreach (var held in locks) await held.ReleaseAsync(stop);
         var peakMiB = cluster.Nodes.Max(node => ProcessUsage.Of(node.Id).PeakMiB);
         checks.Check($"{scene}: no node exceeds {MaxMemoryMiB} MiB ({peakMiB:F0})", peakMiB <= MaxMemoryMiB);
         return heavyPuts;

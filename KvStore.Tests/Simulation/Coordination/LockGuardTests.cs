@@ -12,10 +12,12 @@ internal sealed class LockGuardTests
     private const string Key = "{t}lock";
     private const ulong Lease = 7;
 
-    private static readonly WriteOperation s_grant = WriteOperation.Grant(SimWriter.Utf8(Key), Lease, TimeSpan.FromMinutes(1));
+    private static readonly WriteOperation s_grant =
+        WriteOperation.Grant(SimWriter.Utf8(Key), Lease, TimeSpan.FromMinutes(1));
     private static readonly WriteOperation s_renewal = WriteOperation.Renew(s_grant.Key, Lease);
     private static readonly WriteOperation s_revocation = WriteOperation.Revoke(s_grant.Key, Lease);
-    private static readonly WriteOperation s_take = WriteOperation.Put(Key, "1", WriteCondition.IfAbsent) with { Lease = Lease };
+    private static readonly WriteOperation s_take =
+        WriteOperation.Put(Key, "1", WriteCondition.IfAbsent) with { Lease = Lease };
 
     [Test]
     public void No_write_of_another_client_changes_a_held_lock()
@@ -25,7 +27,8 @@ internal sealed class LockGuardTests
         WriteOperation[] writes =
         [
             WriteOperation.Put(Key, "2"), WriteOperation.Delete(Key), WriteOperation.Add(Key, 1),
-            WriteOperation.Put(Key, "2", WriteCondition.IfRevision(held)), WriteOperation.Delete(Key, WriteCondition.IfPresent),
+            WriteOperation.Put(Key, "2", WriteCondition.IfRevision(held)),
+            WriteOperation.Delete(Key, WriteCondition.IfPresent),
         ];
         var present = WriteOperation.Check(Key, WriteCondition.IfPresent);
         foreach (var write in writes)
@@ -40,7 +43,8 @@ internal sealed class LockGuardTests
     }
 
     [Test]
-    public void A_write_right_behind_the_acquisition_is_refused([Values(WriteMode.Strong, WriteMode.Fast)] WriteMode mode)
+    public void A_write_right_behind_the_acquisition_is_refused(
+        [Values(WriteMode.Strong, WriteMode.Fast)] WriteMode mode)
     {
         using var cluster = new SimCluster(1).Led();
         var acquisition = Send(cluster, s_grant, s_take);
@@ -125,11 +129,13 @@ internal sealed class LockGuardTests
         WriteReply.Decode(cluster.BodyOf(Delete()))[0].Revision.ShouldBe(WriteReply.Decode(first)[0].Revision);
 
         SimReply Delete() => cluster.Send(
-            1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, [WriteOperation.Delete(Key)], requestId: id.Encoded.Span));
+            1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong,
+                [WriteOperation.Delete(Key)], requestId: id.Encoded.Span));
     }
 
     [Test]
-    public void An_evicted_lock_cannot_be_renewed_and_stays_until_its_release_or_its_old_expiry([Values] bool isReleased)
+    public void An_evicted_lock_cannot_be_renewed_and_stays_until_its_release_or_its_old_expiry(
+        [Values] bool isReleased)
     {
         using var cluster = new SimCluster(1).Led();
         var held = Write(cluster, s_grant, s_take);
@@ -143,7 +149,8 @@ internal sealed class LockGuardTests
         Write(cluster, s_grant, s_take);
     }
 
-    private static WriteOperation CheckOf(WireRevision held) => WriteOperation.Check(Key, WriteCondition.IfRevision(held));
+    private static WriteOperation CheckOf(WireRevision held) =>
+        WriteOperation.Check(Key, WriteCondition.IfRevision(held));
 
     private static ErrorReply ShouldBeRefused(SimCluster cluster, SimReply reply)
     {
@@ -154,7 +161,8 @@ internal sealed class LockGuardTests
     }
 
     private static SimReply Send(SimCluster cluster, params WriteOperation[] operations) =>
-        cluster.Send(cluster.LeaderOf(Key), FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations));
+        cluster.Send(cluster.LeaderOf(Key), FrameType.Write,
+            body => WriteRequest.Encode(body, WriteMode.Strong, operations));
 
     private static WireRevision Write(SimCluster cluster, params WriteOperation[] operations) =>
         WriteReply.Decode(cluster.BodyOf(Send(cluster, operations)))[0].Revision;

@@ -28,7 +28,8 @@ internal static class ScanBugs
             Story = "A_prefix_is_found_in_the_tables_of_a_release",
         },
         new("listing-passes-its-moment", "a range takes no change beyond the index of the other ranges",
-            new PlantedEdit("KvStore.Protocol/Client/Listing/RangeCopy.cs", "if (change.Record.Revision.Index <= through) Add", "Add"))
+            new PlantedEdit("KvStore.Protocol/Client/Listing/RangeCopy.cs",
+                "if (change.Record.Revision.Index <= through) Add", "Add"))
         {
             Story = "No_page_and_no_copy_shows_half_a_batch",
         },

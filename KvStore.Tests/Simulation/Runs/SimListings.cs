@@ -30,7 +30,8 @@ internal static class SimListings
                     hasFailed = true;
                 }
 
-                if (!hasFailed && !partition.IsComplete) link.After(partition.Node == 0 ? 100 : 5, () => Poll(partition));
+                var pauseMs = partition.Node == 0 ? 100 : 5;
+                if (!hasFailed && !partition.IsComplete) link.After(pauseMs, () => Poll(partition));
                 else if (--left == 0) End();
             });
 

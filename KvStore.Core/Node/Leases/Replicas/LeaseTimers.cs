@@ -79,16 +79,18 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
     public WriteEnd? BreachOf(PendingWrite write)
     {
         _locks.Forget(replica.Raft.Applied);
-        return write is { Fast: true, SparesLocks: true } && _locks.FirstChangeIn(write) is { } position
-            ? WriteEnd.Refused(WriteVerdict.ConditionFailed) with { FailedAt = position, Failure = OperationFailure.LockHeld }
-            : null;
+        if (write is not { Fast: true, SparesLocks: true } || _locks.FirstChangeIn(write) is not { } at) return null;
+        var refusal = WriteEnd.Refused(WriteVerdict.ConditionFailed);
+        return refusal with { FailedAt = at, Failure = OperationFailure.LockHeld };
     }
 
     /// <summary>Whether a write needs <see cref="EntryHeader.GuardsLocks"/>, because it may concern a lock.</summary>
     public bool Guards(PendingWrite write)
     {
-        if (write.Fast || !write.SparesLocks || shard.Context.Topology.Level.Number < FeatureLevel.GuardedLocks) return false;
-        var knowsAll = (_isComplete || _hasSeenAll) && replica.Raft.Log.TermAt(replica.Raft.Applied) == replica.Raft.Term;
+        if (write.Fast || !write.SparesLocks || shard.Context.Topology.Level.Number < FeatureLevel.GuardedLocks)
+            return false;
+        var knowsAll = (_isComplete || _hasSeenAll)
+            && replica.Raft.Log.TermAt(replica.Raft.Applied) == replica.Raft.Term;
         if (!knowsAll || _locks.FirstChangeIn(write) is not null) return true;
         foreach (var operation in EntryOperations.Of(write.Payload))
             if (operation.Kind is WriteKind.Grant or WriteKind.Renew) return true;
@@ -116,7 +118,8 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
 
     public void OnApplied(LeaseChange change)
     {
-        if (change.Lease is { } lease) Start(lease, change.IsGrant, change.IsRenewed ? null : _timers.GetValueOrDefault(lease.Id)?.DueNs);
+        var dueNs = change.IsRenewed ? null : _timers.GetValueOrDefault(change.Id)?.DueNs;
+        if (change.Lease is { } lease) Start(lease, change.IsGrant, dueNs);
         else
         {
             Stop(change.Id);
@@ -158,7 +161,8 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteChecks admi
         Stop(lease.Id);
         if (lease.IsLock) _locks.Add(lease.Name, 1);
         QuotaOf(lease.Name).Add(lease.Owner, 1);
-        var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = dueNs ?? shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
+        dueNs ??= shard.Context.NowNs + (lease.TtlMs * 1_000_000);
+        var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = dueNs.Value };
         _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
 
         // A routine renewal comes after a fifth of the time to live.

@@ -47,8 +47,8 @@ internal sealed record LeaseChange(ulong Id, Lease? Lease, bool IsGrant)
 }
 
 /// <summary>
-/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u48), flags (u8), the owner with its length (u8),
-/// and the name. 'a' and the id lists the attached keys, each with
+/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u48), flags (u8),
+/// the owner with its length (u8), and the name. 'a' and the id lists the attached keys, each with
 /// its length (14 bits of a u16, below the <see cref="Attacher"/>).
 /// The list may name keys that have left, so that a plain write need not read it.
 /// A record's header says whether it is still attached.

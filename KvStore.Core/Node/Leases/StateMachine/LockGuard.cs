@@ -17,7 +17,8 @@ internal static class LockGuard
         operation is { Kind: WriteKind.Check, ConditionKind: ConditionKind.IfRevision or ConditionKind.IfVersion };
 
     /// <summary>Returns the position of the first operation that would break a lock, or null.</summary>
-    public static int? FirstBreach(WriteOperations operations, PlannedRecords records, Func<ulong, PlannedLease> leaseOf)
+    public static int? FirstBreach(
+        WriteOperations operations, PlannedRecords records, Func<ulong, PlannedLease> leaseOf)
     {
         var position = -1;
         foreach (var operation in operations)
@@ -25,7 +26,8 @@ internal static class LockGuard
             position++;
             if (ChangesRecord(operation)
                 && records.FindStored(operation.Key.ToArray(), maxValueBytes: 0) is { Lease: not 0 and var lease }
-                && leaseOf(lease).Locks(operation.Key) && !IsOfHolder(operations, operation.Key, lease)) return position;
+                && leaseOf(lease).Locks(operation.Key) && !IsOfHolder(operations, operation.Key, lease))
+                return position;
             if (records.NeedsDisk) break;
         }
 

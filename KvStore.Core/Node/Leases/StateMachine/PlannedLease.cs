@@ -117,7 +117,8 @@ internal sealed class PlannedLease
         foreach (var place in _changed) Put(store, entry.Revision, KeyOf(place), _lists[place] is [_, ..] keys ? LeaseRecords.ValueOf(keys) : null);
         if (!_isLeaseChanged && !_isRenewed) return null;
         Put(store, entry.Revision, LeaseRecords.KeyOf(_id), _lease is null ? null : LeaseRecords.ValueOf(_lease));
-        return new LeaseChange(_id, _lease is null ? null : _lease with { Version = entry.Version }, Before.IsNone) { IsRenewed = _isRenewed };
+        var lease = _lease is null ? null : _lease with { Version = entry.Version };
+        return new LeaseChange(_id, lease, Before.IsNone) { IsRenewed = _isRenewed };
     }
 
     private static void Put(PartitionStore store, Revision entry, byte[] key, byte[]? value) =>

@@ -81,7 +81,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.LeaseDenied => (KvError.Unauthorized,
                 "permission denied: the token may not write one of the keys of this lease. "
                 + "Grant another lease, or give the token the right with 'sudo kvctl token update --add-prefix'"),
-            OperationFailure.LockHeld => (KvError.InvalidRequest, $"{KeyAt(end.FailedAt) ?? "the key"} is a lock that is held"),
+            OperationFailure.LockHeld => (KvError.InvalidRequest,
+                $"{KeyAt(end.FailedAt) ?? "the key"} is a lock that is held"),
             OperationFailure.Evicted => (KvError.ConditionFailed, "the lock was evicted"),
             OperationFailure.LeaseExists => (KvError.ConditionFailed, "a lease with this id exists"),
             OperationFailure.LeaseFull => (KvError.TooLarge,
@@ -100,9 +101,11 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         var refusal = Failure.Refusal(code, message, hasEffect: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt };
         End(end.Failure switch
         {
-            OperationFailure.BelowMin or OperationFailure.AboveMax => refusal with { Advice = "the counter is unchanged" },
+            OperationFailure.BelowMin or OperationFailure.AboveMax =>
+                refusal with { Advice = "the counter is unchanged" },
             OperationFailure.LockHeld => refusal with { Advice = ErrorReply.HeldLockAdvice },
-            OperationFailure.Evicted => refusal with { Advice = "stop the work that the lock protects, and release it" },
+            OperationFailure.Evicted =>
+                refusal with { Advice = "stop the work that the lock protects, and release it" },
             _ => refusal,
         });
     }
@@ -195,7 +198,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         return null;
     });
 
-    private static string Quoted(ReadOnlySpan<byte> key) => $"'{Utf8Text.Display(key[..Math.Min(key.Length, ShownKeyBytes)])}'";
+    private static string Quoted(ReadOnlySpan<byte> key) =>
+        $"'{Utf8Text.Display(key[..Math.Min(key.Length, ShownKeyBytes)])}'";
 
     /// <summary>This decides only whether the entry names its author. The partition's own policies decide whether it is recorded.</summary>
     private static bool HasHistory(Coordinator coordinator, in WriteRequestView view, Author? author) =>

@@ -105,12 +105,14 @@ internal static class FirstRead
                     : [new ScanPage { Records = [.. together[at]] }];
                 var records = pages.SelectMany(page => page.Records).ToList();
                 var isStale = pages.Exists(page => page.Achieved == ReadConsistency.Nearest);
-                scans[place] = new(environment.Select(environment.Prefixes[place], records), isStale, RecordDigest.Of(records));
+                var selected = environment.Select(environment.Prefixes[place], records);
+                scans[place] = new(selected, isStale, RecordDigest.Of(records));
             }
         }
 
         var achieved = scans.Any(scan => scan.IsStale) ? ReadConsistency.Nearest : consistency;
-        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
+        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning)
+            context.Say($"kvctl: {warning}");
         return scans;
     }
 

@@ -65,7 +65,8 @@ internal sealed class RecordSpool : IDisposable
                 var writer = new WireWriter(block);
                 writer.UInt64(isApart ? (ulong)valueAt + 1 : 0);
                 var value = isApart ? default : record.Value.Span;
-                ScanReply.AppendRecord(ref writer, record.Key.Span, value, record.Revision, record.ExpiresAtMs, record.Lease);
+                ScanReply.AppendRecord(
+                    ref writer, record.Key.Span, value, record.Revision, record.ExpiresAtMs, record.Lease);
                 writer.Complete();
                 if (isApart) valueAt += SealedFile.HeadBytes + record.Value.Length;
                 if (block.Length < BlockBytes) continue;

@@ -225,7 +225,8 @@ internal sealed class SnapshotCommandTests
             ? ScriptedReply.Of(FrameType.Error, (ErrorReply.Refusal(KvError.NoQuorum, "no", isWrite: false) with { Retryable = false }).Encode)
             : NoRecords);
         var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
-        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        (await CtlRun.OfAsync("snapshot", "info", File)).Out.ShouldContain("Not consistent");
     }
 
     [Test]

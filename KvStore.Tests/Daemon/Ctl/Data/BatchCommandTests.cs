@@ -48,7 +48,8 @@ internal sealed class BatchCommandTests
     }
 
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}\nrubbish", "line 2: expected an object such as")]
-    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"if_absent\":\"true\"}", "line 1: \"if_absent\" must be true: leave it out for no condition, or use \"if_present\":true; nothing was sent")]
+    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"if_absent\":\"true\"}",
+        "line 1: \"if_absent\" must be true: leave it out for no condition, or use \"if_present\":true; nothing was sent")]
     [TestCase("{\"op\":1}", "line 1: \"op\" must be a string")]
     [TestCase("[7]", "but found '7'; nothing was sent")]
     [TestCase("{\"key\":\"k\"}", "line 1: \"op\" is missing")]

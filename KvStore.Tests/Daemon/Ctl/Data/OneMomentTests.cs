@@ -10,7 +10,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Data;
 
-/// <summary>Before each read of kvctl, a batch gives the first and the last key of a hash tag the next number.</summary>
+/// <summary>
+/// Before each read of kvctl, a batch gives the first and the last key of a hash tag the next number.
+/// </summary>
 [Parallelizable]
 [Slow]
 internal sealed class OneMomentTests
@@ -61,14 +63,16 @@ internal sealed class OneMomentTests
     [Test]
     public async Task A_range_has_only_its_keys() =>
         (await DoneAsync("scan", "{t}/", "--start", "{t}/m015", "--end", "{t}/m028")).Out
-            .Split('\n')[..^1].Select(line => line[..8]).ShouldBe(Enumerable.Range(15, 13).Select(i => $"{{t}}/m{i:000}"));
+            .Split('\n')[..^1].Select(line => line[..8])
+                .ShouldBe(Enumerable.Range(15, 13).Select(i => $"{{t}}/m{i:000}"));
 
     [Test]
     public async Task A_copy_has_the_whole_batch([Values] bool namesKeys)
     {
         string[] names = ["a", .. Enumerable.Range(0, Fillers).Select(i => $"m{i:000}"), "n000", "n001", "z"];
         Fill("{t}/n", count: 2, bytes: 1);
-        await DoneAsync(["copy", "{t}/", "{u}/", .. namesKeys ? names.SelectMany(name => (string[])["--only", name]) : []]);
+        await DoneAsync(["copy", "{t}/", "{u}/",
+            .. namesKeys ? names.SelectMany(name => (string[])["--only", name]) : []]);
         NumbersIn((await DoneAsync("get", "{u}/a", "{u}/z", "--json")).Out).Distinct().ShouldHaveSingleItem();
     }
 
@@ -76,7 +80,8 @@ internal sealed class OneMomentTests
     public async Task The_plan_of_sync_has_the_whole_batch()
     {
         _gateway.Piped = "a=new\nz=new\n";
-        var numbers = NumbersIn((await DoneAsync("sync", "-", "{t}/", "--format", "env", "--plan", "--diff", "--yes")).Out);
+        var numbers =
+            NumbersIn((await DoneAsync("sync", "-", "{t}/", "--format", "env", "--plan", "--diff", "--yes")).Out);
         numbers.ShouldBe([_number, _number]);
     }
 
@@ -85,7 +90,8 @@ internal sealed class OneMomentTests
     {
         await using var client = await KvClient.ConnectAsync(_gateway.Address);
         var records = await client.ScanRecordsAsync("{t}/").ToListAsync();
-        (records.Count, records[0].ValueText, records[^1].ValueText).ShouldBe((Fillers + 2, $"#{_number}", $"#{_number}"));
+        (records.Count, records[0].ValueText, records[^1].ValueText)
+            .ShouldBe((Fillers + 2, $"#{_number}", $"#{_number}"));
     }
 
     [Test]
@@ -126,7 +132,8 @@ internal sealed class OneMomentTests
         _gateway.BeforeRequest = null;
         var scanned = (await DoneAsync("scan")).Out.Split('\n')[..^1].Where(line => !line.Contains('#'));
         whole.Out.Split('\n')[..^1].Where(line => !line.Contains('#'))
-            .Select(line => string.Join('\t', Regex.Matches(line, "\"utf8\":\"([^\"]*)").Select(text => text.Groups[1])))
+            .Select(line =>
+                string.Join('\t', Regex.Matches(line, "\"utf8\":\"([^\"]*)").Select(text => text.Groups[1])))
             .SequenceEqual(scanned).ShouldBeTrue("the export has the records of a scan, in its order");
         directory.Delete(recursive: false);
     }
@@ -143,11 +150,13 @@ internal sealed class OneMomentTests
 
     private void Fill(string prefix, int count, int bytes)
     {
-        var puts = Enumerable.Range(0, count).Select(i => WriteOperation.Put($"{prefix}{i:000}", $"{i}".PadRight(bytes, 'x')));
+        var puts = Enumerable.Range(0, count)
+            .Select(i => WriteOperation.Put($"{prefix}{i:000}", $"{i}".PadRight(bytes, 'x')));
         foreach (var put in puts) Write(put);
     }
 
-    private void Flip() => Write(WriteOperation.Put("{t}/a", $"#{++_number}"), WriteOperation.Put("{t}/z", $"#{_number}"));
+    private void Flip() =>
+        Write(WriteOperation.Put("{t}/a", $"#{++_number}"), WriteOperation.Put("{t}/z", $"#{_number}"));
 
     private void Write(params WriteOperation[] batch) =>
         _cluster.BodyOf(_cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, batch)));
