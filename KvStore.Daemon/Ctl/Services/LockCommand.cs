@@ -88,7 +88,8 @@ internal sealed class LockCommand : CtlCommand
     /// </summary>
     private static async Task<bool> IsGuardedAsync(KvClient client, byte[] key, ulong lease, CtlContext context)
     {
-        var request = new LeasesRequest(KeyPartition.Of(key, client.KnownTopology!.PartitionCount), key, From: lease);
+        var topology = await client.FetchTopologyAsync(default, context.Interrupted);
+        var request = new LeasesRequest(KeyPartition.Of(key, topology.PartitionCount), key, From: lease);
         var page = await client.Admin.LeasesAsync(request, cancellation: context.Interrupted);
         return page.Leases.Any(listed => listed.Id == lease && listed.IsLock);
     }
