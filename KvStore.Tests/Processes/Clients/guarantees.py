@@ -4,6 +4,8 @@ Arguments: the ports of each node as NATIVE,API,ETCD and joined by spaces, a fun
 """
 
 import itertools
+import os
+import subprocess
 import sys
 import time
 import uuid
@@ -80,6 +82,16 @@ def a_batch_is_atomic() -> None:
     through(ALL, check)
 
 
+def a_false_condition_is_an_error() -> None:
+    writer.put(ETCD, "old")
+    for kv, name in itertools.product(NATIVE, ("if_absent", "if_present")):
+        try:
+            kv("batch", [put(ETCD, "new", **{name: False})])
+        except (KvdError, AssertionError) as error:
+            assert "leave it out for no condition" in str(error), kv.name
+        assert HTTP("get", ETCD) == "old", kv.name
+
+
 def a_lease_takes_its_records_along() -> None:
     def check(kv: Interface) -> None:
         kv("register", ETCD + kv.name, 60)
@@ -104,6 +116,32 @@ def a_lock_has_one_holder() -> None:
         holder("release", ETCD)
         while HTTP("get", ETCD):
             time.sleep(0.05)
+
+
+def no_write_breaks_a_lock() -> None:
+    assert HTTP("lock", ETCD, 600)
+    holder = HTTP("get", ETCD)
+    writes = ("put", ETCD, "v"), ("batch", [{"op": "delete", "key": ETCD}]), ("delete", ETCD)
+    for kv, write in [*itertools.product([HTTP], writes[:2]), *itertools.product(CLIENTS, writes)]:
+        try:
+            refusal = kv(*write)
+        except (KvdError, AssertionError) as error:
+            refusal = error
+        assert "lock KEY --evict" in str(refusal) and HTTP("get", ETCD) == holder, (kv.name, refusal)
+    GATEWAY("put", ETCD, "etcd's rules")
+    assert HTTP("get", ETCD) == "etcd's rules"
+
+
+def an_eviction_reaches_each_holder() -> None:
+    def check(kv: Interface) -> None:
+        key = ETCD + kv.name
+        assert kv("lock", key, 10)
+        command = [os.environ["KVCTL"], "--endpoints", f"127.0.0.1:{NODES[0][0]}", "lock", key, "--evict"]
+        subprocess.run(command, check=True)
+        while not kv("is_lost", key):
+            time.sleep(0.1)
+
+    through(CLIENTS, check)
 
 
 def a_watch_drops_expired_records(fillers: str) -> None:
@@ -167,7 +205,8 @@ def batches_stay_whole(tagged: str, count: str, size: str, state: str) -> None:
         least = written
         texts = kv("scan", prefix)
         assert len(texts) == live + 2 and least <= int(texts[0]) <= int(texts[-1])
-        assert texts[0] == texts[-1] or not (kv is GATEWAY or (kv in CLIENTS and fits_page and live < 999))
+        is_whole = (kv is not HTTP and tagged == "tagged") or (kv in CLIENTS and fits_page and live < 999)
+        assert texts[0] == texts[-1] or not is_whole
         if kv is not GATEWAY:
             number_in(kv("get_many", [ends[0], *(f"{prefix}m/{n}{tag}" for n in range(998)), ends[1]]), 1_000)
 

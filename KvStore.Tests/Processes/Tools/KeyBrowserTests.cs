@@ -255,7 +255,7 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
-    public async Task It_shows_the_holder_of_a_lock_and_an_edit_keeps_the_lease()
+    public async Task It_shows_the_holder_of_a_lock_and_leaves_it_alone()
     {
         var options = new LockOptions { Ttl = TimeSpan.FromMinutes(10), Value = "host7"u8.ToArray() };
         await using var held = await _client.LockAsync("locks/report"u8.ToArray(), options);
@@ -265,8 +265,9 @@ public sealed class KeyBrowserTests
         await tab.ClickAsync("#edit");
         await tab.FillAsync("#editor-value", "host8");
         await tab.ClickAsync("#save");
-        await tab.ShowsAsync("#value", "host8");
-        (await GetAsync("locks/report")).Lease.ShouldBe(lease);
+        await tab.MentionsAsync("#editor-loss", "kvctl lock KEY --evict");
+        await tab.MentionsAsync("#editor-problem", "The lock is unchanged");
+        await _client.BatchAsync([held.Check]);
     }
 
     [Test]

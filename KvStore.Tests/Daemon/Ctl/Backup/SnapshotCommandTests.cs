@@ -69,7 +69,7 @@ internal sealed class SnapshotCommandTests
             ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.ConditionFailed, "the reason", isWrite: false).Encode)
             : Pinned(1));
         var run = await CtlRun.AtAsync(node, ["snapshot", "save", File, .. isStrict ? (string[])["--strict"] : []]);
-        run.Code.ShouldBe(isStrict ? ExitCode.Refused : ExitCode.Done);
+        run.Code.ShouldBe(isStrict ? ExitCode.Refused : ExitCode.Partial);
         run.Error.ShouldContain("the reason");
         var sent = node.Received.Where(frame => frame.Type == FrameType.Cut).Select(frame => CutRequest.Decode(frame.Body)).ToList();
         sent.Where(cut => cut is { Action: CutAction.Latch, Partition: 0 }).Select(cut => (int)cut.LimitMs).ShouldBe([100, 300, 900]);
@@ -225,7 +225,8 @@ internal sealed class SnapshotCommandTests
             ? ScriptedReply.Of(FrameType.Error, (ErrorReply.Refusal(KvError.NoQuorum, "no", isWrite: false) with { Retryable = false }).Encode)
             : NoRecords);
         var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
-        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        (await CtlRun.OfAsync("snapshot", "info", File)).Out.ShouldContain("Not consistent");
     }
 
     [Test]
