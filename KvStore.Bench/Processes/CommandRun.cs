@@ -6,13 +6,20 @@ namespace KvStore.Bench.Processes;
 internal sealed record CommandRun(int ExitCode, string Output, string Errors, TimeSpan Elapsed)
 {
     /// <summary>Runs the tool to its end. Throws if the program does not exist, not for a bad exit code.</summary>
-    public static async Task<CommandRun> RunAsync(string program, IEnumerable<string> arguments, CancellationToken cancellation)
+    public static async Task<CommandRun> RunAsync(
+        string program, IEnumerable<string> arguments, CancellationToken cancellation, string? input = null)
     {
         var start = new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
+        start.RedirectStandardInput = input is not null;
         long started = Stopwatch.GetTimestamp();
         using Process process = Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start");
         Task<string> output = process.StandardOutput.ReadToEndAsync(cancellation);
         Task<string> errors = process.StandardError.ReadToEndAsync(cancellation);
+        if (input is not null)
+        {
+            await process.StandardInput.WriteLineAsync(input);
+            process.StandardInput.Close();
+        }
         await using (cancellation.Register(process.Kill))
             await process.WaitForExitAsync(CancellationToken.None);
         cancellation.ThrowIfCancellationRequested();

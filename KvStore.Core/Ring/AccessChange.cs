@@ -18,7 +18,7 @@ internal static class AccessChange
         if (topology.Tokens is null && token.Name != AccessToken.Anybody)
             throw new ChangeRefusedException(
                 $"this cluster is open: any client that reaches a node may read and write, so a token would change nothing. "
-                + $"To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody}'");
+                + $"To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody} --all-keys'");
         if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([])))
             throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
 
@@ -27,6 +27,14 @@ internal static class AccessChange
         var stored = Find(topology, token.Name);
         if (stored is not null) token = token.WithRightsOf(stored);
         CheckRights(topology, token);
+        var isRevoked = SpentCredentials.FingerprintsOf(token).Any(topology.Spent.Has);
+        if (isRevoked && token.Name != AccessToken.Anybody)
+        {
+            throw new ChangeRefusedException(
+                $"this secret of the token {token.Name} was revoked, and stays invalid", AccessToken.SecretRevoked);
+        }
+
+        token = token with { ReadsSinceMs = stored?.ReadsSinceMs ?? DateOfRights(topology, nowMs) };
         if (token.EndsMs != 0 && topology.Level.Number >= FeatureLevel.TokenLifetimes)
             token = token with { IssuedMs = stored?.EndsMs == token.EndsMs ? stored.IssuedMs : nowMs };
 
@@ -46,7 +54,7 @@ internal static class AccessChange
     }
 
     /// <summary>Changes only rights. <see cref="Admit"/> would let the old secret outlive a key rotation.</summary>
-    public static ChangeResult Update(Topology topology, AccessToken seen, AccessToken wanted)
+    public static ChangeResult Update(Topology topology, AccessToken seen, AccessToken wanted, ulong nowMs)
     {
         Transition.RequireLevel(topology, FeatureLevel.EditableRights, "updates of tokens");
         var stored = Find(topology, seen.Name)
@@ -55,6 +63,8 @@ internal static class AccessChange
         if (!stored.HasRightsOf(seen)) throw ChangedMeanwhile(seen.Name);
         var updated = stored.WithRightsOf(wanted);
         CheckRights(topology, updated);
+        if (!stored.Includes(updated with { Role = AccessRole.Read }))
+            updated = updated with { ReadsSinceMs = DateOfRights(topology, nowMs) };
         var tokens = topology.Tokens!.Value.Replace(stored, updated);
         return new ChangeResult(topology.Next(topology.Members, tokens: tokens), Operation: null);
     }
@@ -106,6 +116,9 @@ internal static class AccessChange
             topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,
                 tokens: ends ? WithoutOlderSecrets(topology.Tokens!.Value) : null), Operation: null);
     }
+
+    private static ulong DateOfRights(Topology topology, ulong nowMs) =>
+        topology.Level.Number >= FeatureLevel.DatedRights ? nowMs : 0;
 
     private static AccessToken? Find(Topology topology, string name) =>
         topology.Tokens?.FirstOrDefault(token => token.Name == name);

@@ -15,6 +15,9 @@ public static class Change
     /// <summary>The code by which a waiting node recognizes that its join was cancelled.</summary>
     internal const KvError JoinCancelled = KvError.ConditionFailed;
 
+    internal const string InvitationSpent = "this invitation has admitted all the nodes that it was made for. "
+        + "For another one, type 'sudo kvctl cluster invite' or 'sudo kvctl cluster replace NODE' on a member";
+
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
     public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView view) => request switch
     {
@@ -32,7 +35,7 @@ public static class Change
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
         ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span, view.NowMs),
-        ChangeRequest.UpdateToken update => AccessChange.Update(topology, update.Seen, update.Wanted),
+        ChangeRequest.UpdateToken update => AccessChange.Update(topology, update.Seen, update.Wanted, view.NowMs),
         ChangeRequest.Revoke revoke => AccessChange.Revoke(topology, revoke.Token),
         ChangeRequest.ChangeSecrets change => AccessChange.ChangeSecrets(topology, change, view),
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
@@ -73,9 +76,16 @@ public static class Change
     internal static string CancellationOf(string name) => $"the join of {name} was cancelled. "
         + "To begin a new one, type 'sudo kvctl cluster invite' on a member, and 'sudo kvctl cluster join' here";
 
+    /// <summary>The primary decides this, because two nodes may show one invitation to two members at once.</summary>
+    private static Topology Spending(Topology topology, NewMember node) =>
+        node.Invitation == 0 || topology.Level.Number < FeatureLevel.SpentCredentials ? topology
+        : topology.Spent.Has(node.Invitation) ? throw new ChangeRefusedException(InvitationSpent, KvError.Unauthorized)
+        : topology.WithSpent(node.Invitation);
+
     private static ChangeResult Join(Topology topology, NewMember node, ClusterView view)
     {
         if (Known(topology, node) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
+        topology = Spending(topology, node);
         RequireZone(topology, node);
         var joining = MemberOf(node, topology, replaced: null) with { Team = Teams.Incomplete(topology.Members, topology.Layout) };
         var members = topology.Members.Add(joining);
@@ -130,6 +140,7 @@ public static class Change
     private static ChangeResult Replace(Topology topology, ChangeRequest.Replace request, ClusterView view)
     {
         if (Known(topology, request.By) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
+        topology = Spending(topology, request.By);
         var old = Named(topology, request.Node);
         if (topology.Operations.FirstOrDefault(
             operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)

@@ -37,6 +37,7 @@ public sealed class Topology
     private RestoreState _restore;
     private HistoryPolicies _histories = HistoryPolicies.None;
     private ClockJumps _jumps = ClockJumps.None;
+    private SpentCredentials _spent = SpentCredentials.None;
     private readonly bool _zonesCount;
     private Layout _layout = Layout.None;
 
@@ -118,6 +119,8 @@ public sealed class Topology
 
     internal ClockJumps Jumps { get => _jumps; init => _jumps = value; }
 
+    internal SpentCredentials Spent { get => _spent; init => _spent = value; }
+
     /// <exception cref="TopologyException">The teams do not fit the partitions.</exception>
     internal Layout Layout
     {
@@ -190,6 +193,9 @@ public sealed class Topology
             Former = former ?? Former,
             CancelledJoins = CancelledJoinsWith(members),
             Tokens = tokens ?? Tokens,
+            Spent = tokens is { } left && Level.Number >= FeatureLevel.SpentCredentials
+                ? Spent.After(Tokens ?? [], left)
+                : Spent,
             Secrets = secrets ?? Secrets,
             IsOldKeyForClients = isOldKeyForClients ?? IsOldKeyForClients,
             Level = level ?? Level,
@@ -244,6 +250,14 @@ public sealed class Topology
     {
         var same = (Topology)MemberwiseClone();
         same._layout = layout;
+        return same;
+    }
+
+    /// <summary>The same version, in which an invitation is spent, as a step towards the next version.</summary>
+    internal Topology WithSpent(ulong invitation)
+    {
+        var same = (Topology)MemberwiseClone();
+        same._spent = Spent.With([invitation]);
         return same;
     }
 

@@ -24,6 +24,7 @@ namespace KvStore.Core.Ring;
 /// 18 list of strings: the preferred zones, bytes16 team of each partition; only if there are any
 /// 19 list of members, each: u16 node id, u8 team, u8 1 = absent, u64 since ms, u8 flaps; only those that have a team, or were ever absent
 /// 20 list of cancelled joins, each: u64 incarnation; only if there are any
+/// 21 <see cref="SpentCredentials"/>, each: u64 fingerprint; only if there are any
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -46,6 +47,7 @@ internal static class TopologyCodec
     private const byte LayoutTag = 18;
     private const byte RolesTag = 19;
     private const byte CancelledJoinsTag = 20;
+    private const byte SpentTag = 21;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -104,6 +106,14 @@ internal static class TopologyCodec
                 field.List(topology.CancelledJoins, static (ref element, incarnation) => element.UInt64(incarnation)));
         }
 
+        if (!topology.Spent.Fingerprints.IsEmpty)
+        {
+            AddField(document, SpentTag, (ref WireWriter field) =>
+            {
+                foreach (var fingerprint in topology.Spent.Fingerprints) field.UInt64(fingerprint);
+            });
+        }
+
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -154,6 +164,7 @@ internal static class TopologyCodec
 
         var cancelledJoins = fields.Read(CancelledJoinsTag, static (ref WireReader field) =>
             field.ReadList(static (ref element) => element.ReadUInt64(), Topology.MaxEndedOperations));
+        var spent = fields.Read(SpentTag, ReadSpent);
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -165,6 +176,7 @@ internal static class TopologyCodec
             Secrets = [.. secrets ?? []],
             IsOldKeyForClients = isOldKeyForClients,
             Tokens = tokens is null ? null : [.. tokens],
+            Spent = spent ?? SpentCredentials.None,
             Level = level,
             Restore = restore,
             Histories = histories ?? HistoryPolicies.None,
@@ -272,6 +284,13 @@ internal static class TopologyCodec
 
     private static (NodeId Node, byte Team, Absence Absence) ReadRole(ref WireReader element) =>
         (new NodeId(element.ReadUInt16()), element.ReadUInt8(), new Absence(element.ReadBool(), element.ReadUInt64(), element.ReadUInt8()));
+
+    private static SpentCredentials ReadSpent(ref WireReader field)
+    {
+        var fingerprints = new ulong[Math.Min(field.Remaining / sizeof(ulong), SpentCredentials.MaxCount)];
+        for (var i = 0; i < fingerprints.Length; i++) fingerprints[i] = field.ReadUInt64();
+        return new SpentCredentials([.. fingerprints]);
+    }
 
     private static NodeId[] ReadNodes(ref WireReader field)
     {

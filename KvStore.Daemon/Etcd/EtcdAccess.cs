@@ -87,6 +87,14 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         exchange.Principal.Token is not { } token
         || (token.Allows(AccessRole.Read) && token.Covers(keys, writes: false));
 
+    /// <summary>
+    /// Whether a change is older than the caller's right to read its key, so that the value before it is hidden. A reader
+    /// needs the later revisions, because etcd's clients list in pages, and then watch from the listing's revision.
+    /// </summary>
+    public static bool IsHidden(EtcdExchange exchange, HistoryChange change) =>
+        exchange.Principal.Token is { } token && (ulong)change.Record.Revision.WallMs < token.ReadsSinceMs
+        && !token.MaySeePast(KeyRange.OfKey(change.Key));
+
     private static bool HasEtcdKeys(ReadOnlyMemory<byte> prefix) =>
         prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span);
 

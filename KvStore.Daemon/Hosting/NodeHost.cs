@@ -447,6 +447,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var reply = new TokensReply(cluster.Topology.IsSecured, cluster.Topology.Tokens ?? [])
         {
             IsChangingKey = cluster.Secrets.Length > 1,
+            HasRevokedAnybody = cluster.Topology.Spent.HasAnybody,
             Uses = _limits!.UsesOf(cluster),
             TimeMs = Node?.TimeMs > 0 ? TokenTimeMs : 0,
         };

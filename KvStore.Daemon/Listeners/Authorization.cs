@@ -45,6 +45,7 @@ internal static class Authorization
         var denial = role is { } needed && token.Allows(needed) ? DenialOf(token, type, body) : Denial.OfRequest;
         if (denial is null) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
+        if (denial.IsOfPast) return $"{denied}. Past values need the right to write the key";
         if (BraceHint.For(denial.Key, token.PrefixesFor(denial.Writes)) is { } hint) denied += $". {hint}";
         if (role == AccessRole.Backup) denied += ". A snapshot needs a token with the role backup";
         return role is null or AccessRole.Backup ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
@@ -59,8 +60,8 @@ internal static class Authorization
         FrameType.Scan => DenialOf(token, ScanRequest.Decode(body).Prefix.Span),
         FrameType.Changes => DenialOf(token, ChangesRequest.Decode(body).Prefix.Span),
         FrameType.Leases => DenialOf(token, LeasesRequest.Decode(body).Prefix.Span),
-        FrameType.History when token.Covers(HistoryRequest.Decode(body).Keys, writes: false) => null,
-        FrameType.KeyHistory => DenialOf(token, KeyHistoryRequest.Decode(body).Prefix.Span),
+        FrameType.History => DenialOf(token, HistoryRequest.Decode(body)),
+        FrameType.KeyHistory => DenialOf(token, KeyHistoryRequest.Decode(body)),
         FrameType.Sizes => DenialOf(token, SizesRequest.Decode(body).Prefix.Span),
         FrameType.ServiceReport => DenialOf(token, ServiceReport.Decode(body)),
         FrameType.Explain => DenialOf(token, ExplainRequest.Decode(body).Key.Span),
@@ -68,6 +69,19 @@ internal static class Authorization
         FrameType.Export or FrameType.Cut or FrameType.Tokens when token.Prefixes.Count == 0 => null,
         _ => Denial.OfRequest,
     };
+
+    private static Denial? DenialOf(AccessToken token, HistoryRequest request) =>
+        !token.Covers(request.Keys, writes: false) ? Denial.OfRequest
+        : request is { Revision: 0, IsAt: false, IsLogIndex: false } || token.MaySeePast(request.Keys) ? null
+        : Denial.OfPast;
+
+    private static Denial? DenialOf(AccessToken token, KeyHistoryRequest request)
+    {
+        var prefix = request.Prefix.Span;
+        if (DenialOf(token, prefix) is { } denial) return denial;
+        var mayWrite = token.Allows(AccessRole.Write) && token.Covers(prefix, writes: true);
+        return mayWrite || !request.HasValues ? null : Denial.OfPast;
+    }
 
     private static Denial? DenialOf(AccessToken token, ServiceReport report) =>
         report.Sources.Select(part => DenialOf(token, part.Source.Prefix)).FirstOrDefault(denial => denial is not null);
@@ -94,5 +108,10 @@ internal static class Authorization
     {
         /// <summary>No single key is the cause.</summary>
         public static Denial OfRequest { get; } = new([], Writes: false);
+
+        /// <summary>The token may read the present values.</summary>
+        public static Denial OfPast { get; } = OfRequest with { IsOfPast = true };
+
+        public bool IsOfPast { get; private init; }
     }
 }

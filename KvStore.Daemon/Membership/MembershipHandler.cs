@@ -137,7 +137,7 @@ internal sealed class MembershipHandler : IDisposable
         switch ((PeerFrame)type)
         {
             case PeerFrame.JoinApplication:
-                return (await _joins.AdmitAsync(JoinApplication.Decode(body.Span))).Encode;
+                return (await _joins.AdmitAsync(JoinApplication.Decode(body.Span), by)).Encode;
             case PeerFrame.Probe:
                 return await AddressProbe.AnswerAsync(body, cluster, _lifecycle.Identity, _platform.Members);
             case PeerFrame.Survey:

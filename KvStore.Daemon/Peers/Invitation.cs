@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
@@ -12,7 +13,9 @@ namespace KvStore.Daemon.Peers;
 /// </summary>
 /// <remarks>
 /// The text is <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open. The proof is hexadecimal: u32 expiry in minutes since 1970, u16
-/// member to replace (0 = none), and 16 bytes of an HMAC-SHA256 of both.
+/// member to replace (0 = none), and 16 bytes of an HMAC-SHA256 of both. A proof for one node has a u32 serial
+/// number and 12 bytes of an HMAC of all three instead. From <see cref="FeatureLevel.SpentCredentials"/> on, a running
+/// cluster admits a new node only with that, or with the permanent proof.
 /// </remarks>
 /// <param name="Host">The node that the new node contacts.</param>
 /// <param name="Key">The cluster's key. Null if the cluster is open.</param>
@@ -22,6 +25,8 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
     private const string Scheme = JoinRequest.InvitationScheme;
     private const int TermsBytes = 6;
     private const int ProofBytes = TermsBytes + 16;
+    private const int SingleTermsBytes = TermsBytes + sizeof(uint);
+    private const uint NoEnd = int.MaxValue;
 
     public static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
 
@@ -32,7 +37,27 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
         ProofOf(clusterSecret, (uint)((now + Lifetime).ToUnixTimeSeconds() / 60), replaced);
 
     /// <summary>The proof of a node that has the secret itself. It is neither shown nor stored, so it need not depend on that node's clock.</summary>
-    public static byte[] PermanentProofOf(ReadOnlySpan<byte> clusterSecret) => ProofOf(clusterSecret, endMinutes: int.MaxValue, replaced: default);
+    public static byte[] PermanentProofOf(ReadOnlySpan<byte> clusterSecret) => ProofOf(clusterSecret, NoEnd, replaced: default);
+
+    /// <summary>The proof that admits one node to a running cluster.</summary>
+    /// <param name="serial">Tells apart the invitations of one minute. It need not be secret.</param>
+    public static byte[] SingleProofOf(
+        ReadOnlySpan<byte> clusterSecret, DateTimeOffset now, NodeId replaced, uint serial)
+    {
+        var proof = ProofOf(clusterSecret, now, replaced);
+        BinaryPrimitives.WriteUInt32BigEndian(proof.AsSpan(TermsBytes), serial);
+        Sign(proof.AsSpan(0, SingleTermsBytes), clusterSecret).CopyTo(proof.AsSpan(SingleTermsBytes));
+        return proof;
+    }
+
+    /// <summary>Whether a genuine proof was made by a node that has the secret itself.</summary>
+    public static bool IsPermanent(ReadOnlySpan<byte> proof) => BinaryPrimitives.ReadUInt32BigEndian(proof) == NoEnd;
+
+    /// <summary>Returns the fingerprint of a genuine proof for one node. Null for any other genuine proof.</summary>
+    public static ulong? FingerprintOf(ReadOnlySpan<byte> proof, ReadOnlySpan<byte> clusterSecret) =>
+        IsSigned(proof, SingleTermsBytes, clusterSecret)
+            ? SpentCredentials.FingerprintOf(proof[SingleTermsBytes..])
+            : null;
 
     public static bool TryParse(string text, out Invitation invitation)
     {
@@ -56,7 +81,7 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
 
     /// <summary>Whether a proof was signed with this secret. Expiry is not checked.</summary>
     public static bool IsGenuine(ReadOnlySpan<byte> proof, ReadOnlySpan<byte> clusterSecret) =>
-        proof.Length == ProofBytes && CryptographicOperations.FixedTimeEquals(proof[TermsBytes..], Sign(proof[..TermsBytes], clusterSecret));
+        IsSigned(proof, TermsBytes, clusterSecret) || IsSigned(proof, SingleTermsBytes, clusterSecret);
 
     /// <summary>Whether a proof was signed with any of the secrets that are valid during a key rotation.</summary>
     public static bool IsGenuine(ReadOnlyMemory<byte> proof, IEnumerable<ReadOnlyMemory<byte>> clusterSecrets) =>
@@ -79,6 +104,10 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
         return proof;
     }
 
+    private static bool IsSigned(ReadOnlySpan<byte> proof, int termsBytes, ReadOnlySpan<byte> clusterSecret) =>
+        proof.Length == ProofBytes
+        && CryptographicOperations.FixedTimeEquals(proof[termsBytes..], Sign(proof[..termsBytes], clusterSecret));
+
     private static ReadOnlySpan<byte> Sign(ReadOnlySpan<byte> terms, ReadOnlySpan<byte> clusterSecret) =>
-        HMACSHA256.HashData(clusterSecret, [.. "kvd invitation"u8, .. terms]).AsSpan(0, ProofBytes - TermsBytes);
+        HMACSHA256.HashData(clusterSecret, [.. "kvd invitation"u8, .. terms]).AsSpan(0, ProofBytes - terms.Length);
 }

@@ -28,6 +28,9 @@ public sealed record AccessToken(string Name, AccessRole Role)
     /// <summary>The maximum number of prefixes of a token, including those that it may only read.</summary>
     public const int MostPrefixes = 16;
 
+    /// <summary>The code with which the cluster refuses to store a token whose secret it has revoked.</summary>
+    internal const KvError SecretRevoked = KvError.ConditionFailed;
+
     /// <summary>The key prefixes that the token allows. Empty = all keys.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Prefixes { get; init; } = [];
 
@@ -45,6 +48,9 @@ public sealed record AccessToken(string Name, AccessRole Role)
 
     /// <summary>When <see cref="EndsMs"/> was set, or 0 if that is unknown. Only the topology has it.</summary>
     internal ulong IssuedMs { get; init; }
+
+    /// <summary>When it last gained a right to read, or 0 if that is unknown. Only the topology has it.</summary>
+    internal ulong ReadsSinceMs { get; init; }
 
     /// <summary>Both hashes. The value changes with each change of a secret.</summary>
     public ReadOnlyMemory<byte> Secrets => (byte[])[.. Hash.Span, .. NextHash.Span];
@@ -98,12 +104,18 @@ public sealed record AccessToken(string Name, AccessRole Role)
     internal static void EncodeWhole(ref WireWriter element, AccessToken token)
     {
         token.Encode(ref element);
-        if (token.ReadPrefixes.Count > 0 || token.IssuedMs != 0) EncodePrefixes(ref element, token.ReadPrefixes);
-        if (token.IssuedMs != 0) element.UInt64(token.IssuedMs);
+        var hasTimes = token.IssuedMs != 0 || token.ReadsSinceMs != 0;
+        if (token.ReadPrefixes.Count > 0 || hasTimes) EncodePrefixes(ref element, token.ReadPrefixes);
+        if (hasTimes) element.UInt64(token.IssuedMs);
+        if (token.ReadsSinceMs != 0) element.UInt64(token.ReadsSinceMs);
     }
 
     internal static AccessToken DecodeWhole(ref WireReader element) =>
-        Decode(ref element).WithReadPrefixesFrom(ref element) with { IssuedMs = element.Remaining == 0 ? 0 : element.ReadUInt64() };
+        Decode(ref element).WithReadPrefixesFrom(ref element) with
+        {
+            IssuedMs = element.Remaining == 0 ? 0 : element.ReadUInt64(),
+            ReadsSinceMs = element.Remaining == 0 ? 0 : element.ReadUInt64(),
+        };
 
     /// <summary>
     /// Writes an element of a list that release 0.2 must be able to read. That release refuses the role Backup. So the

@@ -18,7 +18,7 @@ namespace KvStore.Protocol.Messages;
 /// 23 rearrange: list of string name, u32 weight; list of string name, string zone; u8 flags (1 regroup, 2 the preferred zones change), list of string zone
 /// 24 update token: list of two tokens, as seen and as wanted. Each ends with its read prefixes, if any
 /// 25 as 12, and then a list of read prefixes that is not empty
-/// node: string name, string address, string zone, u32 weight, u64 incarnation
+/// node: string name, string address, string zone, u32 weight, u64 incarnation, and u64 invitation unless it is 0
 /// </code>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -343,6 +343,9 @@ public sealed record NewMember(string Name, string Address, ulong Incarnation)
 
     public uint Weight { get; init; } = 1;
 
+    /// <summary>The fingerprint of its invitation, or 0. It needs <see cref="FeatureLevel.SpentCredentials"/>.</summary>
+    internal ulong Invitation { get; init; }
+
     internal void Encode(ref WireWriter writer)
     {
         writer.String(Name);
@@ -350,11 +353,17 @@ public sealed record NewMember(string Name, string Address, ulong Incarnation)
         writer.String(Zone);
         writer.UInt32(Weight);
         writer.UInt64(Incarnation);
+        if (Invitation != 0) writer.UInt64(Invitation);
     }
 
     internal static NewMember Decode(ref WireReader reader)
     {
         var (name, address, zone, weight) = (reader.ReadString(), reader.ReadString(), reader.ReadString(), reader.ReadUInt32());
-        return new NewMember(name, address, reader.ReadUInt64()) { Zone = zone, Weight = weight };
+        return new NewMember(name, address, reader.ReadUInt64())
+        {
+            Zone = zone,
+            Weight = weight,
+            Invitation = reader.Remaining == 0 ? 0 : reader.ReadUInt64(),
+        };
     }
 }

@@ -87,6 +87,12 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose key histories keep values above <see cref="RecordedChange.MaxValueBytes"/>.</summary>
     internal const byte LargeValues = 8;
 
+    /// <summary>The level at which the topology remembers revoked secrets and used invitations.</summary>
+    internal const byte SpentCredentials = 8;
+
+    /// <summary>The level that brings <see cref="AccessToken.ReadsSinceMs"/>.</summary>
+    internal const byte DatedRights = 8;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

@@ -42,6 +42,9 @@ internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte
 
     public bool OmitsValues { get; init; }
 
+    /// <summary>Whether the reply may have values.</summary>
+    public bool HasValues => Scope == HistoryScope.LargeValue || (Scope != HistoryScope.Policies && !OmitsValues);
+
     /// <summary>Each history has the changes after this time, and the last one before them.</summary>
     public long SinceMs { get; init; }
 

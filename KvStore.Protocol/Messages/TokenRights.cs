@@ -17,6 +17,10 @@ internal static class TokenRights
     public static bool Covers(this AccessToken token, KeyRange keys, bool writes) =>
         token.Prefixes.Count == 0 || AnyHas(token.Prefixes, keys) || (!writes && AnyHas(token.ReadPrefixes, keys));
 
+    /// <summary>Whether the token may see all past values of a range. That needs the right to write it.</summary>
+    public static bool MaySeePast(this AccessToken token, KeyRange keys) =>
+        token.Allows(AccessRole.Write) && token.Covers(keys, writes: true);
+
     /// <summary>Whether the token allows everything that the other one allows.</summary>
     public static bool Includes(this AccessToken token, AccessToken other)
     {

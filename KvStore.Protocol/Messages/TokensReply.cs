@@ -7,7 +7,8 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// The tokens of the cluster, and their use on this node. The request has no body.
 /// <code>
-/// u8 flags (1 the cluster is secured, 2 it changes its key), list of <see cref="AccessToken"/>,
+/// u8 flags (1 the cluster is secured, 2 it changes its key, 4 it has revoked the token anybody),
+/// list of <see cref="AccessToken"/>,
 /// list of the tokens with which clients are connected, each: string name, u32 connections, u32 those that use the older secret or key
 /// </code>
 /// </summary>
@@ -16,9 +17,13 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
 {
     private const byte SecuredFlag = 1;
     private const byte ChangingFlag = 2;
+    private const byte AnybodyFlag = 4;
 
     /// <summary>Whether a key rotation is unfinished. Both keys are valid, because not all clients know the newer one yet.</summary>
     public bool IsChangingKey { get; init; }
+
+    /// <summary>Whether the cluster has ever revoked the token for callers without a secret.</summary>
+    internal bool HasRevokedAnybody { get; init; }
 
     public IReadOnlyList<TokenUse> Uses { get; init; } = [];
 
@@ -29,7 +34,8 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
-        writer.UInt8((byte)((IsSecured ? SecuredFlag : 0) | (IsChangingKey ? ChangingFlag : 0)));
+        writer.UInt8((byte)((IsSecured ? SecuredFlag : 0) | (IsChangingKey ? ChangingFlag : 0)
+            | (HasRevokedAnybody ? AnybodyFlag : 0)));
         writer.List(Tokens, AccessToken.EncodeListed);
         writer.List(Uses, static (ref WireWriter element, TokenUse use) =>
         {
@@ -50,6 +56,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
         return new TokensReply((flags & SecuredFlag) != 0, reader.ReadList(AccessToken.DecodeListed, AccessToken.Most))
         {
             IsChangingKey = (flags & ChangingFlag) != 0,
+            HasRevokedAnybody = (flags & AnybodyFlag) != 0,
             Uses = reader.ReadList(
                 static (ref WireReader element) => new TokenUse(element.ReadString(), element.ReadUInt32(), element.ReadUInt32()), AccessToken.Most),
             TimeMs = reader.ReadUInt64(),

@@ -159,7 +159,7 @@ internal sealed class HttpHowToTests
             cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/project.xml' clients.csproj
             dotnet build -o out -v quiet --disable-build-servers
             for tag in n k; do kvctl history enable "$(printf '\173%s\175/' $tag)"; done
-            token=$(kvctl token create generated)
+            token=$(kvctl token create generated --all-keys)
             SSL_CERT_FILE=ca.pem dotnet out/clients.dll https://host1:7402 "$token"
             """).ShouldEndWith("NSwag passed\nKiota passed\n");
     }

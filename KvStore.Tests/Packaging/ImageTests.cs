@@ -68,7 +68,7 @@ internal sealed class ImageTests
         Host.Run($"{Compose} up -d");
         Host.Run($"{Ctl} cluster status --wait 90s");
         Host.Run("grep Uid: /proc/$(podman inspect -f '{{.State.Pid}}' kvd_kvd1_1)/status").ShouldBe("Uid:\t65532\t65532\t65532\t65532");
-        var connect = Host.Try($"{Ctl} token create shop --json").Json.GetProperty("connect").GetString();
+        var connect = Host.Try($"{Ctl} token create shop --all-keys --json").Json.GetProperty("connect").GetString();
         var client = $"podman run --rm -i --network kvd_default --no-healthcheck -e KVCTL_ENDPOINTS='{connect}' --entrypoint kvctl {_image}";
         Host.Run($$"""seq 200 | sed 's/.*/{"key": "k&", "value": "v&"}/' | {{client}} import -""");
         var records = Host.Run($"{client} export");

@@ -46,7 +46,8 @@ internal sealed class BackgroundProcess : ITestProcess, IDisposable
 
     public string Error => Text(_error);
 
-    public static BackgroundProcess Kvctl(string endpoints, params string[] arguments) => new(["kvctl", "--endpoints", endpoints, .. arguments]);
+    public static BackgroundProcess Kvctl(string endpoints, params string[] arguments) =>
+        new([.. Processes.Kvctl.At(endpoints), .. arguments]);
 
     /// <summary>A zombie does not count: a container may have no process that reaps orphans.</summary>
     public static bool IsAlive(int pid) => StateOf(pid) is not (null or 'Z' or 'X');

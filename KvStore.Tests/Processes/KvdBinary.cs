@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Tests.Processes;
 
@@ -61,8 +63,24 @@ internal static class KvdBinary
 /// <summary>Runs the real kvctl.</summary>
 internal static class Kvctl
 {
+    private const string Variable = ConnectionSource.EndpointsVariable;
+
     public static ProcessResult Run(string endpoints, params string[] arguments) => RunWithInput(endpoints, null, arguments);
 
     public static ProcessResult RunWithInput(string endpoints, byte[]? input, params string[] arguments) =>
-        new ProcessRunner(KvdBinary.Ctl, ["--endpoints", endpoints, .. arguments]) { Input = input }.Run();
+        (IsSecret(endpoints)
+            ? new ProcessRunner(KvdBinary.Ctl, arguments) { Input = input, Variables = { [Variable] = endpoints } }
+            : new ProcessRunner(KvdBinary.Ctl, ["--endpoints", endpoints, .. arguments]) { Input = input }).Run();
+
+    /// <summary>Runs `cluster join`, and passes the invitation on standard input.</summary>
+    public static ProcessResult Join(string socket, string invitation, params string[] options) =>
+        RunWithInput(socket, Encoding.UTF8.GetBytes($"{invitation}\n"), ["cluster", "join", .. options]);
+
+    /// <summary>Returns the words with which a <see cref="BackgroundProcess"/> runs kvctl.</summary>
+    public static string[] At(string endpoints) =>
+        IsSecret(endpoints) ? [$"{Variable}={endpoints}", "kvctl"] : ["kvctl", "--endpoints", endpoints];
+
+    /// <summary>kvctl takes no connection string as an argument.</summary>
+    private static bool IsSecret(string endpoints) =>
+        endpoints.Contains(ConnectionString.Scheme, StringComparison.Ordinal);
 }

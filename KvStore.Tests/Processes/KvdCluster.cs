@@ -71,7 +71,7 @@ internal sealed class KvdCluster : IDisposable
     {
         var bootstrapped = Retry(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
         var invitation = bootstrapped.Json.GetProperty("invitation").GetString()!;
-        foreach (var socket in sockets.Skip(1)) Retry(socket, "cluster", "join", invitation);
+        foreach (var socket in sockets.Skip(1)) Join(socket, invitation);
     }
 
     /// <summary>Starts another node, which joins. It gets its share of the data later, when all other nodes are up.</summary>
@@ -81,7 +81,7 @@ internal sealed class KvdCluster : IDisposable
         Nodes.Add(node);
         node.Start();
         var invitation = Retry(Nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
-        Retry(node.LocalSocket, "cluster", "join", invitation, "--detach");
+        Join(node.LocalSocket, invitation, "--detach");
     }
 
     /// <summary>Has a node acknowledge a fast write while no other node runs. Afterwards that node is down, and the others run.</summary>
@@ -208,9 +208,16 @@ internal sealed class KvdCluster : IDisposable
 
     /// <summary>Repeats a command until it succeeds.</summary>
     /// <param name="endpoints">Returns the endpoints for each attempt.</param>
-    public static ProcessResult Retry(Func<string> endpoints, params string[] arguments)
+    public static ProcessResult Retry(Func<string> endpoints, params string[] arguments) =>
+        Retry(() => Kvctl.Run(endpoints(), arguments));
+
+    /// <summary>Repeats `cluster join` until it succeeds.</summary>
+    public static ProcessResult Join(string socket, string invitation, params string[] options) =>
+        Retry(() => Kvctl.Join(socket, invitation, options));
+
+    private static ProcessResult Retry(Func<ProcessResult> run)
     {
-        var result = Eventually.Holds(() => Kvctl.Run(endpoints(), arguments), r => r.ExitCode is 0 or Usage);
+        var result = Eventually.Holds(run, r => r.ExitCode is 0 or Usage);
         return result.ExitCode == 0 ? result : throw new AssertionException($"usage error: {result}");
     }
 

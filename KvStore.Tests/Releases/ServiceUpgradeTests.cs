@@ -47,7 +47,8 @@ internal sealed class ServiceUpgradeTests
         }
 
         BackgroundProcess Start(string program) => new(
-            program, "ctl", "--endpoints", token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", file,
+            $"KVCTL_ENDPOINTS={token}", program, "ctl",
+            "exec", "--env", Prefix, "--restart-on-change", "--fallback", file,
             "--trial", "100ms", "--", "sh", "-c", "echo runs $DB; exec sleep 600");
 
         void Changes(BackgroundProcess service, string database)

@@ -26,7 +26,7 @@ seq 5000 | awk '{ printf "{\"key\":\"catalog/%d\",\"value\":\"%060d\"}\n", $1, $
 kvctl import catalog.jsonl
 kvctl import catalog.jsonl
 [ "$(kvctl scan catalog/ --quorum --keys-only | wc -l)" = 5000 ]
-kvctl token create ci > ci.token
+kvctl token create ci --prefix config/ --prefix version > ci.token
 kvctl snapshot save saved.snapshot
 kvctl delete version
 kvctl snapshot restore saved.snapshot --merge
@@ -45,7 +45,7 @@ lacks catalog/1
 kvctl put version 3
 kvctl snapshot restore saved.snapshot --prefix version --overwrite
 has version 2
-kvctl token create reader > reader.token
+kvctl token create reader --prefix version > reader.token
 mkfifo events
 kvctl --token-file reader.token watch version > events 2>&1 &
 {
@@ -80,7 +80,6 @@ kvctl put version 6 --yes
 kvctl copy config/ staging/ --yes
 has staging/a 2
 kvctl token update ci --prefix staging/
-kvctl token revoke ci --yes
 
 printf 4 > config/b
 kvctl sync config config/
@@ -94,6 +93,7 @@ kvctl token create deploy --prefix staging/ > deploy.token
 kvctl token update deploy --add-prefix preview/ --add-read-prefix config/
 kvctl token revoke deploy
 kvctl snapshot restore saved.snapshot --only-token ci --plan
+kvctl token revoke ci --yes
 kvctl exec --env preview/ --restart-on-change --trial 100ms -- true
 exits 10 kvctl services unused/ --min 3 --ignore-lost --json > services.json
 grep -q '"confirmed":false' services.json

@@ -81,9 +81,9 @@ form() {
   local invitation node
   for node in $(seq "$1"); do await test -S "n$node/kvd.sock"; done
   invitation=$(ctl cluster init --size "$1" --secured --partitions 16 --json | jq -r .invitation)
-  for node in $(seq 2 "$1"); do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
+  for node in $(seq 2 "$1"); do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join <<< "$invitation" > /dev/null; done
   await ctl cluster status
-  ctl token create anybody > /dev/null
+  ctl token create anybody --all-keys > /dev/null
   ctl token create tables --prefix tables/ > token.txt
   ctl token create reader --prefix own/ > reader.txt
   ctl token update reader --read-prefix tables/ > /dev/null

@@ -94,6 +94,49 @@ public sealed class TokenChangeTests
         }
     }
 
+    [Test]
+    public void A_secret_that_was_revoked_or_rotated_out_never_returns()
+    {
+        var rotated = s_shop with { NextHash = AccessToken.HashOf([2]) };
+        var finished = Apply(Apply(With(s_shop), rotated, s_shop), rotated.Replaced(), rotated);
+        RefusalOf(() => Apply(finished, rotated.Replaced() with { NextHash = s_shop.Hash }, rotated.Replaced()))
+            .ShouldContain("was revoked");
+
+        var revoked = Topology.Decode(Apply(finished, new ChangeRequest.Revoke("shop")).Encode());
+        foreach (var old in (AccessToken[])[s_shop, rotated.Replaced(), s_shop with { Name = "other" }])
+            RefusalOf(() => Apply(revoked, old, before: null)).ShouldContain("was revoked");
+        Apply(revoked, s_shop with { Hash = AccessToken.HashOf([3]) }, before: null).Tokens!.Value.Length.ShouldBe(1);
+    }
+
+    [Test]
+    public void The_oldest_spent_credential_gives_way_at_the_limit()
+    {
+        var full = SpentCredentials.None.With(Enumerable.Range(1, SpentCredentials.MaxCount).Select(n => (ulong)n));
+        var next = full.With([0]);
+        (next.Fingerprints.Length, next.Has(1), next.Has(2), next.Has(0))
+            .ShouldBe((SpentCredentials.MaxCount, false, true, true));
+    }
+
+    [Test]
+    public void Until_the_upgrade_is_final_the_topology_has_nothing_that_the_last_release_cannot_read()
+    {
+        var topology = With(s_shop, FeatureLevel.Of(7));
+        topology.Tokens!.Value.Single().ReadsSinceMs.ShouldBe(0UL);
+        Apply(topology, new ChangeRequest.Revoke("shop")).Spent.Fingerprints.ShouldBeEmpty();
+    }
+
+    [Test]
+    public void Only_a_new_right_to_read_moves_the_date_of_the_rights()
+    {
+        var (created, later) = (With(s_narrow), new ClusterView { NowMs = 5_000 });
+        DateAfter(s_narrow with { Role = AccessRole.Read }).ShouldBe(1_000UL);
+        DateAfter(s_narrow with { ReadPrefixes = ["e"u8.ToArray()] }).ShouldBe(5_000UL);
+
+        ulong DateAfter(AccessToken wanted) => Topology.Decode(
+            Change.Apply(created, new ChangeRequest.UpdateToken(s_narrow, wanted), later).Topology.Encode())
+            .Tokens!.Value.Single().ReadsSinceMs;
+    }
+
     private static string RefusalOf(Func<Topology> change) => Should.Throw<ChangeRefusedException>(change).Message;
 
     private static Topology With(AccessToken token, FeatureLevel? level = null) =>

@@ -42,7 +42,7 @@ internal sealed class TemplateUnitTests
             what: "the instances are a cluster");
         first.Try("kvctl cluster status").Out.ShouldContain("run on one host (host1)");
         first.Try("kvctl doctor").Out.ShouldNotContain("does not start when this host boots");
-        first.Install("/etc/writer", $"KVCTL_ENDPOINTS={first.Run("kvctl token create app")}\n");
+        first.Install("/etc/writer", $"KVCTL_ENDPOINTS={first.Run("kvctl token create app --all-keys")}\n");
         first.Install("/usr/local/bin/writer", "#!/bin/sh\nwhile kvctl add count 1 > /dev/null; do echo >> /tmp/acknowledged; sleep 0.1; done\n", "755");
         first.Install("/etc/systemd/system/writer.service", "[Service]\nEnvironmentFile=/etc/writer\nExecStart=/usr/local/bin/writer\n");
         first.Run("systemctl start writer");

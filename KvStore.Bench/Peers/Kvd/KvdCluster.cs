@@ -165,7 +165,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     {
         ServerProcess process = Add(FourthNode);
         await WaitUntilAsync(stop => AnswersAsync(FourthNode, "/livez", stop), cancellation);
-        await OrderAsync(FourthNode, cancellation, "join", "--detach", InvitationIn(await OrderAsync(0, cancellation, "invite")));
+        string invitation = InvitationIn(await OrderAsync(0, cancellation, "invite"));
+        await RunAsync(FourthNode, ["cluster", "join", "--detach"], cancellation, invitation);
         return process;
     }
 
@@ -235,7 +236,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             string[] init = ["init", "--size", $"{group.Length}", "--partitions", $"{partitions}"];
             string invitation = InvitationIn(await OrderAsync(group[0], cancellation, IsSecured ? [.. init, "--secured"] : init));
             foreach (int server in group.Skip(1))
-                await OrderAsync(server, cancellation, "join", invitation);
+                await RunAsync(server, ["cluster", "join"], cancellation, invitation);
         }
     }
 
@@ -244,7 +245,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     {
         if (Credentials is null)
         {
-            using var created = JsonDocument.Parse(await RunAsync(0, ["token", "create", TokenName, "--role", "write"], cancellation));
+            // The last release is measured too, and its 'token create' has no --all-keys.
+            string[] create = ["token", "create", TokenName, "--prefix", $"{TokenName}/"];
+            using var created = JsonDocument.Parse(await RunAsync(0, create, cancellation));
+            await RunAsync(0, ["token", "update", TokenName, "--all-keys"], cancellation);
             ConnectionString = created.RootElement.GetProperty("connect").GetString()!;
             Credentials = KvClientOptions.Parse(ConnectionString).Credentials;
         }
@@ -271,9 +275,11 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private Task<string> OrderAsync(int server, CancellationToken cancellation, params string[] order) => RunAsync(server, ["cluster", .. order], cancellation);
 
     /// <summary>Runs kvctl through the node's local socket.</summary>
-    private async Task<string> RunAsync(int server, string[] command, CancellationToken cancellation)
+    private async Task<string> RunAsync(
+        int server, string[] command, CancellationToken cancellation, string? input = null)
     {
-        CommandRun run = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(server), "--json", .. command], cancellation);
+        string[] arguments = ["--endpoints", LocalSocket(server), "--json", .. command];
+        CommandRun run = await CommandRun.RunAsync(binary.ControlPath, arguments, cancellation, input);
         return run.ExitCode == 0
             ? run.Output
             : throw new ServerStartException($"kvctl {command[0]} {command[1]} failed with {run.ExitCode}: {run.Output}{run.Errors}");

@@ -25,6 +25,9 @@ public sealed class EtcdValidation
     /// <summary>The keys on whose records the result depends: all but those that the call only overwrites.</summary>
     internal List<KeyRange> Reads { get; } = [];
 
+    /// <summary>The ranges that it reads at a stated revision.</summary>
+    internal IReadOnlyList<(KeyRange Keys, long Revision)> PastReads { get; private set; } = [];
+
     /// <summary>Whether all its operations are ranges that allow an old state.</summary>
     internal bool IsSerializable { get; private set; }
 
@@ -126,6 +129,7 @@ public sealed class EtcdValidation
     {
         ReturnsRecords = true;
         Add(range.Key, range.RangeEnd, writes: false);
+        if (range.Revision > 0) PastReads = [.. PastReads, (Accesses[^1].Keys, range.Revision)];
         if ((uint)range.SortOrder > (uint)SortOrder.Descend || (uint)range.SortTarget > (uint)SortTarget.Value)
             throw EtcdException.Invalid("invalid sort option");
     }

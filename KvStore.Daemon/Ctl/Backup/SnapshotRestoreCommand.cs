@@ -16,9 +16,9 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
 {
     private readonly SnapshotSource _source;
     private readonly Option<bool> _merge = Symbols.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
-    private readonly Option<bool> _tokens = Symbols.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
+    private readonly Option<bool> _tokens = Symbols.Flag("--tokens", "with --merge: also add the missing tokens, except those that this cluster has revoked");
     private readonly Option<string?> _onlyToken =
-        Symbols.Text("--only-token", "NAME", "restore only this token, even if it was revoked, and no keys");
+        Symbols.Text("--only-token", "NAME", "restore only this token, unless this cluster has revoked it, and no keys");
     private readonly Option<string?> _prefix = Symbols.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
     private readonly Option<string?> _key = Symbols.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =

@@ -17,7 +17,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
 
     private readonly Argument<string?> _invitation = Symbols.OptionalOperand(
         "INVITATION",
-        "the join token from 'cluster init' or 'cluster invite'; if omitted, it is read from standard input, which hides it from other users of this host");
+        "the join token of an open cluster; that of a secured cluster is a secret, and must come from standard input");
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();
 
@@ -33,6 +33,14 @@ internal sealed class ClusterJoinCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        // That of a secured cluster has a key between its address and its proof.
+        if (parse.GetValue(_invitation)?.Split('/') is [_, _, _, ..])
+        {
+            throw new UsageException(
+                "the invitation is a secret, and every user of this host can read arguments. Run 'sudo kvctl cluster "
+                + "join' without it and paste it, or pass it on standard input");
+        }
+
         var request = new JoinRequest { Invitation = parse.GetValue(_invitation) ?? await ReadAsync(context), Address = parse.GetValue(_address) ?? "" };
         InitReply? joined = null;
         var status = await MembershipCall.RunAsync(
@@ -74,7 +82,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
         while (!context.Streams.InIsTerminal && line?.Contains(JoinRequest.InvitationScheme, StringComparison.Ordinal) == false
             && await input.NextLineAsync() is { } next) line = next;
         return string.IsNullOrWhiteSpace(line)
-            ? throw new UsageException("no invitation given: pass it as an argument or on standard input")
+            ? throw new UsageException("no invitation given: paste it, or pass it on standard input")
             : line[..Math.Min(line.Length, MaxInvitationBytes)];
     }
 }

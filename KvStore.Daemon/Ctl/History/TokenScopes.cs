@@ -4,14 +4,14 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.History;
 
-/// <summary>Finds where a token may search for commands, if it may not read all keys under a prefix.</summary>
+/// <summary>Finds where a token may search for commands, if it may not write all keys under a prefix.</summary>
 internal static class TokenScopes
 {
     /// <summary>Returns the token's prefixes under it that have a history. With none, the prefix stays whole.</summary>
     /// <exception cref="KvException">A request has failed, or none of those prefixes has a history.</exception>
     public static async Task<List<ReadOnlyMemory<byte>>> UnderAsync(byte[] prefix, KvClient client, CtlContext context)
     {
-        if (await context.OwnTokenAsync(client) is not { } token || token.Covers(prefix, writes: false)) return [];
+        if (await context.OwnTokenAsync(client) is not { } token || token.Covers(prefix, writes: true)) return [];
         var own = token.Prefixes.Where(one => one.Span.StartsWith(prefix)).Distinct(KeyComparer.Instance).ToList();
         var reader = await client.HistoryReaderAsync(context.Interrupted);
         var scopes = new List<ReadOnlyMemory<byte>>();

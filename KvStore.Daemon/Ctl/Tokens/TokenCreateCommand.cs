@@ -16,6 +16,7 @@ internal sealed class TokenCreateCommand : AdminCommand
     private readonly Argument<string> _name =
         Symbols.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly RightsOptions _rights = new("write (default)");
+    private readonly Option<bool> _allKeys = Symbols.Flag("--all-keys", "let the role apply to every key");
     private readonly Option<TimeSpan?> _expires = Symbols.Duration("--expires", "expire the token after this duration");
     private readonly Option<string?> _secretFile = Symbols.Text(
         "--secret-file", "FILE",
@@ -27,9 +28,12 @@ internal sealed class TokenCreateCommand : AdminCommand
     public TokenCreateCommand() : base("create", "create a token and print its connection string", "sudo kvctl token create shop --prefix {shop}/")
     {
         Arguments.Add(_name);
-        AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _expires, _secretFile, _ifAbsent);
+        AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _allKeys, _expires, _secretFile, _ifAbsent);
         AddOptions(Doubt.Option());
+        Exclusive(_allKeys, _rights.Prefixes);
     }
+
+    public override string Details => "The roles read and write need --prefix or --all-keys.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -54,18 +58,36 @@ internal sealed class TokenCreateCommand : AdminCommand
             return ExitCode.Done;
         }
 
+        if (token is { Role: AccessRole.Read or AccessRole.Write, Prefixes.Count: 0 } && !parse.GetValue(_allKeys))
+            throw new UsageException("say which keys the token may use: give --prefix PREFIX, or --all-keys");
         await RightsOptions.CheckNewPrefixesAsync(client, token, before: null, context);
         Doubt.Refuse(null, context);
         if (name == AccessToken.Anybody) await AdmitAnybodyAsync(context, client, token, wasOpen: !known.IsSecured);
         else
         {
-            var line = await TokenLine.IssueAsync(context, client, token, secret);
+            var line = await IssueAsync(context, client, token, secret);
             var document = TokenDocument.Json(token, use: null, line).Flag("changed", true);
             if (file is null) TokenLine.PrintOnce(context, document, line);
             else context.Print(document, line + "\n");
         }
 
         return ExitCode.Done;
+    }
+
+    private static async Task<string> IssueAsync(CtlContext context, KvClient client, AccessToken token, byte[] secret)
+    {
+        try
+        {
+            return await TokenLine.IssueAsync(context, client, token, secret);
+        }
+        catch (KvException refusal) when (refusal.Code == AccessToken.SecretRevoked)
+        {
+            throw new KvException(refusal.Code, refusal.Message, Outcome.NotApplied)
+            {
+                Advice = "the same name and --secret-file always give that secret. For a new one, give this token "
+                    + "a new file from 'kvctl cluster new-secret', or another name",
+            };
+        }
     }
 
     /// <summary>Reports a token that exists already. With its secret, the connection string is printed again.</summary>

@@ -14,6 +14,9 @@ internal interface IWatchCall
     /// <summary>Asks the caller's token as it is now.</summary>
     bool MayRead(KeyRange keys);
 
+    /// <inheritdoc cref="EtcdAccess.IsHidden"/>
+    bool IsHidden(HistoryChange change);
+
     bool TryReserve(long bytes);
 
     void Release(long bytes);
@@ -35,6 +38,8 @@ internal sealed class WatchCall(EtcdBackend node, EtcdExchange exchange) : IWatc
     public bool EndsWithLastWatch => exchange.EndsWithLastWatch;
 
     public bool MayRead(KeyRange keys) => EtcdAccess.MayRead(exchange, keys);
+
+    public bool IsHidden(HistoryChange change) => EtcdAccess.IsHidden(exchange, change);
 
     public bool TryReserve(long bytes) => exchange.Reservation.TryAdd(bytes);
 

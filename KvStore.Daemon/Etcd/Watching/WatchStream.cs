@@ -254,6 +254,13 @@ internal sealed class WatchStream(WatchHub hub, IWatchCall call) : IWatchSink
 
     private async ValueTask AdvanceAsync(Watch watch, HistoryReply page)
     {
+        if (watch.StartRevision != 0 && IsOpen(watch)
+            && page.Changes.LastOrDefault(change => watch.Wants(change) && call.IsHidden(change)) is { } hidden)
+        {
+            await CancelAsync(watch, new WatchResponse { CompactRevision = hidden.Record.ModRevision + 1 });
+            return;
+        }
+
         await SendAsync(watch, page.Changes.Where(watch.Wants), isLive: false);
         watch.Next = Math.Max(watch.Next, page.Next);
         if (!IsOpen(watch)) return;

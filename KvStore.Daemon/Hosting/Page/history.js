@@ -33,7 +33,8 @@ const note = text => text ? [make('p', { class: 'faint' }, text)] : [];
 
 const detailsOf = (key, old, fresh) => [
   ...note(describeExpiry(old, fresh)),
-  ...old || (old === null && fresh) ? renderValues(key, old, fresh)
+  ...!mayWrite(key) ? note('Past values need a token that may write this key.')
+  : old || (old === null && fresh) ? renderValues(key, old, fresh)
   : !fresh ? note('The key had no record.')
   : fresh.value === null ? note(`A value of ${size(fresh.bytes)}.`)
   : unlessSecret(key, [fresh.value], () => render(fresh.value)),
@@ -143,7 +144,7 @@ export const showHistory = record => {
   let outline = null;
   const read = async options => {
     if (outline !== null && outline === outlineOf(await history(record.key, options))) return null;
-    return { kept: await history(record.key, { ...options, hasValues: true }) };
+    return { kept: await history(record.key, { ...options, hasValues: mayWrite(record.key) }) };
   };
   follow(read, ({ kept }) => {
     outline = outlineOf(kept);

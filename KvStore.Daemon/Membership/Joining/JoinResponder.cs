@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Peers;
@@ -23,6 +24,9 @@ internal sealed class JoinResponder(
 
     /// <summary>After a forced recovery, the partition of the topology has a majority again within this time.</summary>
     private static readonly TimeSpan s_majorityTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>Added to the random boot number, this count gives each invitation its own serial number.</summary>
+    private uint _invitations;
 
     /// <summary>Returns the progress of this node's bootstrap or join, for kvctl.</summary>
     public InitReply Describe()
@@ -77,7 +81,10 @@ internal sealed class JoinResponder(
             };
         log.LogInformation(
             "issued an invitation for a new node{Instead}", replaced is null ? "" : $", to replace {replaced.Name}");
-        var proof = Invitation.ProofOf(cluster.Secret.Span, platform.WallTime(), replaced?.Id ?? default);
+        var serial = (uint)lifecycle.Identity.Boot + Interlocked.Increment(ref _invitations);
+        var proof = topology.Level.Number >= FeatureLevel.SpentCredentials
+            ? Invitation.SingleProofOf(cluster.Secret.Span, platform.WallTime(), replaced?.Id ?? default, serial)
+            : Invitation.ProofOf(cluster.Secret.Span, platform.WallTime(), replaced?.Id ?? default);
         return Describe() with
         {
             Invitation = $"{new Invitation(address, cluster.Credentials?.Cluster, proof)}",
@@ -87,7 +94,7 @@ internal sealed class JoinResponder(
 
     /// <summary>Answers a node that wants to join, or a member that asks for the cluster file.</summary>
     /// <exception cref="KvException">The application is refused.</exception>
-    public async Task<JoinAnswer> AdmitAsync(JoinApplication application)
+    public async Task<JoinAnswer> AdmitAsync(JoinApplication application, Identity by)
     {
         var (cluster, seed) = (lifecycle.Cluster, bootstrap.JoinClient);
         if (cluster is null && bootstrap.Static is { } configured)
@@ -118,9 +125,31 @@ internal sealed class JoinResponder(
         if (known is null)
             return await AddAsync(
                 lifecycle.Node ?? throw new KvException(KvError.Starting, $"{name} is starting"),
-                cluster.Topology, application);
+                cluster.Topology, application, UnspentInvitationOf(application, cluster));
+
+        // Incarnations are public, so the holder of a used invitation could pose as a member to get the secret.
+        if (by == Identity.Joining && !Invitation.IsPermanent(application.Proof.Span))
+        {
+            if ((lifecycle.Node ?? throw new KvException(KvError.Starting, $"{name} is starting")).HasMet(known.Id))
+                throw new KvException(KvError.Unauthorized, Change.InvitationSpent);
+        }
+
         await RelocateAsync(known, application.Address);
         return new JoinAnswer { ClusterFile = lifecycle.Cluster!.Encode() };
+    }
+
+    /// <summary>Returns the fingerprint that the join of a new node spends, or 0 if it spends none.</summary>
+    /// <exception cref="KvException">The invitation is used, or is that of the bootstrap.</exception>
+    private static ulong UnspentInvitationOf(JoinApplication application, ClusterFile cluster)
+    {
+        var topology = cluster.Topology;
+        var proof = application.Proof.Span;
+        if (topology.Level.Number < FeatureLevel.SpentCredentials || Invitation.IsPermanent(proof)) return 0;
+        if (topology.CancelledJoins.Contains(application.Incarnation))
+            throw new KvException(Change.JoinCancelled, Change.CancellationOf(application.Name));
+        return Invitation.FingerprintOf(proof, cluster.Secret.Span) is { } single && !topology.Spent.Has(single)
+            ? single
+            : throw new KvException(KvError.Unauthorized, Change.InvitationSpent);
     }
 
     /// <summary>Returns the command that prints an invitation like the one in the application.</summary>
@@ -160,7 +189,8 @@ internal sealed class JoinResponder(
     /// Adds a member to a running cluster, as soon as it and the live members reach each other. The new node applies to
     /// one member, which relays the application so that each member probes the new node itself.
     /// </summary>
-    private async Task<JoinAnswer> AddAsync(KvNode node, Topology topology, JoinApplication application)
+    private async Task<JoinAnswer> AddAsync(
+        KvNode node, Topology topology, JoinApplication application, ulong invitation)
     {
         var (client, self) = (platform.Members, lifecycle.Identity.Incarnation);
         var applicant = new BootstrapCandidate(application.Incarnation, application.Name, application.Address);
@@ -197,6 +227,7 @@ internal sealed class JoinResponder(
         var joining = new NewMember(predecessor?.Name ?? application.Name, application.Address, application.Incarnation)
         {
             Zone = predecessor is { IsVacant: false } ? predecessor.Zone : application.Zone,
+            Invitation = invitation,
         };
         var replaced = predecessor?.Id ?? Invitation.ReplacedIn(application.Proof.Span);
         ChangeRequest change = replaced.IsNone ? new ChangeRequest.Join(joining)

@@ -179,7 +179,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         newNode.Start();
         var invitation = KvdCluster.Retry(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket,
             ["cluster", .. invite, "--json"]).Json.GetProperty("invitation").GetString()!;
-        return IdIn(KvdCluster.Retry(() => newNode.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
+        return IdIn(KvdCluster.Join(newNode.LocalSocket, invitation, "--detach", "--json"));
     }
 
     private ulong Order(params string[] change) =>

@@ -85,7 +85,7 @@ public sealed class CommandLineTests
     [TestCase("cluster init --size 2", "--size: '2' is not a whole number from 3 to 100")]
     [TestCase("cluster init --partitions 100", "--partitions: '100' is not a power of two from 16 to 4096")]
     [TestCase("cluster init --partitions 8192", "--partitions: '8192' is not")]
-    [TestCase("cluster join", "no invitation given: pass it as an argument or on standard input")]
+    [TestCase("cluster join", "no invitation given: paste it, or pass it on standard input")]
     [TestCase("bench --ops 5 --duration 5s", "--ops and --duration cannot be used together")]
     [TestCase("bench --client 5", "unknown option '--client'; did you mean '--clients'?")]
     [TestCase("bench --clients 0", "--clients: '0' is not a whole number from 1 to 10000")]

@@ -130,7 +130,7 @@ internal sealed class TypedInputTests
     {
         var known = new TokensReply(IsSecured: true, [new AccessToken("shop", AccessRole.Write) { Hash = new byte[32] }]);
         await using var node = new ScriptedNode().On(FrameType.Tokens, _ => ScriptedReply.Of(FrameType.TokensReply, known.Encode));
-        var run = await CtlRun.AtAsync(node, "token", "create", "shop");
+        var run = await CtlRun.AtAsync(node, "token", "create", "shop", "--all-keys");
         run.Error.ShouldContain("'sudo kvctl token rotate shop'");
         run.Error.ShouldNotContain("revoke");
     }

@@ -122,6 +122,8 @@ internal sealed class WatchStreamTests
 
         public bool EndsWithLastWatch => false;
 
+        public bool IsHidden(HistoryChange change) => false;
+
         /// <summary>Runs the stream until it first waits.</summary>
         public void Start(params string[] written)
         {

@@ -65,7 +65,7 @@ internal sealed class ApiAccessTests
     {
         using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[0]}", handler: new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
         var basic = $"Authorization: Basic {Convert.ToBase64String(Encoding.ASCII.GetBytes($"shop:{_shop}"))}";
-        var reader = $"Authorization: Bearer {_cluster.OutputOf("token", "create", "reader", "--role", "read")}";
+        var reader = $"Authorization: Bearer {_cluster.OutputOf("token", "create", "reader", "--role", "read", "--all-keys")}";
         (await api.SendAsync("PUT /v1/keys/shop/1", "book", basic)).Expect(200);
         (await api.SendAsync("GET /v1/keys/shop/1")).Expect(401);
         (await api.SendAsync("PUT /v1/keys/shop/1", "pen", reader)).Expect(403);
@@ -83,7 +83,7 @@ internal sealed class ApiAccessTests
     [Test]
     public async Task A_revoked_token_ends_its_wait()
     {
-        var secret = _cluster.Secret("brief");
+        var secret = _cluster.Secret("brief", "--all-keys");
         using var api = _cluster.Client(secret: secret);
         using var waiting = await api.BeginAsync(
             $"GET /v1/keys/never?wait=5m HTTP/1.1\r\nHost: x\r\nIf-None-Match: \"absent\"\r\nAuthorization: Bearer {secret}\r\n\r\n");

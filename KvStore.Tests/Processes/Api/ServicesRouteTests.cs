@@ -25,7 +25,7 @@ internal sealed class ServicesRouteTests
     public async Task Start()
     {
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
-        _writer = _cluster.OutputOf("token", "create", "writer").Trim();
+        _writer = _cluster.OutputOf("token", "create", "writer", "--all-keys").Trim();
         _client = await KvClient.ConnectAsync(_writer);
     }
 
@@ -79,7 +79,7 @@ internal sealed class ServicesRouteTests
     {
         foreach (var name in (string[])["fleet1", "fleet2"])
         {
-            await using var fleet = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", name).Trim());
+            await using var fleet = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", name, "--all-keys").Trim());
             foreach (var ids in Enumerable.Range(0, 2_500).Chunk(50))
                 await Task.WhenAll(ids.Select(id => SendAsync(fleet, ReportOf(id))));
         }

@@ -17,7 +17,7 @@ internal sealed class ExpiryTests
     public void A_rotation_renews_an_expired_token_but_not_its_secret()
     {
         using var cluster = new KvdCluster(ClusterOptions.Secured);
-        var old = cluster.OutputOf("token", "create", "shop", "--expires", "1s");
+        var old = cluster.OutputOf("token", "create", "shop", "--expires", "1s", "--all-keys");
         Eventually.Holds(() => Kvctl.Run(old, "put", "k", "v").ExitCode == 7);
         Eventually.Holds(() => cluster.Operate("token", "rotate", "shop", "--finish"), refusal => refusal.Error.Contains("expired at"));
         cluster.Operate("token", "rotate", "shop").Error.ShouldContain("--expires 90d");
@@ -37,7 +37,7 @@ internal sealed class ExpiryTests
         using var cluster = new KvdCluster(ClusterOptions.Static);
         var clocks = ClockShim.For(ClockShim.Build(cluster.PathOf("")), cluster.PathOf(""), "all");
         foreach (var (name, value) in clocks.Environment) cluster.Variables[name] = value;
-        var token = cluster.Start().OutputOf("token", "create", "shop", "--expires", "10d");
+        var token = cluster.Start().OutputOf("token", "create", "shop", "--expires", "10d", "--all-keys");
 
         clocks.Set((int)TimeSpan.FromDays(20).TotalMilliseconds);
         Eventually.Holds(() => Kvctl.Run(token, "get", "k").ExitCode == 7);
@@ -47,7 +47,7 @@ internal sealed class ExpiryTests
 
         Eventually.Holds(() => cluster.Operate("check"), check => check.Out.Contains(" late") && !check.Out.Contains("shop"));
         KvdCluster.Retry(() => token, "get", "k").Out.ShouldBe("v\n");
-        var brief = cluster.OutputOf("token", "create", "brief", "--expires", "1h");
+        var brief = cluster.OutputOf("token", "create", "brief", "--expires", "1h", "--all-keys");
         KvdCluster.Retry(() => brief, "get", "k");
         clocks.Set((int)TimeSpan.FromHours(2).TotalMilliseconds);
         Eventually.Holds(() => Kvctl.Run(brief, "get", "k").ExitCode == 7);

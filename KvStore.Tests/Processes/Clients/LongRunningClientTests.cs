@@ -72,7 +72,7 @@ internal sealed class LongRunningClientTests : IDisposable
     public void All_clients_follow_or_end(string operation)
     {
         Start(0, 1, 2);
-        var token = _cluster.Done("token", "create", "app").Out.Trim();
+        var token = _cluster.Done("token", "create", "app", "--all-keys").Out.Trim();
         _cluster.Done("put", RunningClients.Key, "first");
         Eventually.Holds(() => _cluster.Operate("get", RunningClients.Key, "--at", "1", "--default", ""), history => history.ExitCode == 0);
         _clients = new RunningClients(_cluster, token, [.. _api.Select(host => $"http://{host}")], [.. _etcd.Select(host => $"http://{host}")]);

@@ -145,8 +145,9 @@ class Kvctl(Listener):
         return [json.loads(line) for line in output.splitlines()]
 
     def _start(self, endpoint: str, *words: str) -> Any:
-        command = [os.environ["KVCTL"], "--endpoints", endpoint, *words]
-        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        command = [os.environ["KVCTL"], *words]
+        variables = {**os.environ, "KVCTL_ENDPOINTS": endpoint}
+        return subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
 def encoded(text: str) -> str:

@@ -150,7 +150,7 @@ internal sealed class EtcdAccessTests
     public async Task Compaction_needs_all_keys_and_each_call_its_role()
     {
         (await RefusalOf(_mine.CallAsync<EmptyResponse>("KV/Compact", new CompactionRequest { Revision = 1 }))).ShouldBe(Denied);
-        using var reader = await _cluster.Etcd().LogInAsync("reader", _cluster.Secret("reader", "--role", "read"));
+        using var reader = await _cluster.Etcd().LogInAsync("reader", _cluster.Secret("reader", "--role", "read", "--all-keys"));
         using var outside = await _cluster.Etcd().LogInAsync("outside", _cluster.Secret("outside", "--prefix", "theirs/"));
         using var monitor = await _cluster.Etcd().LogInAsync("monitor", _cluster.Secret("monitor", "--role", "monitor"));
         using var backup = await _cluster.Etcd().LogInAsync("backup", _cluster.Secret("backup", "--role", "backup"));
@@ -191,7 +191,7 @@ internal sealed class EtcdAccessTests
     [Test]
     public async Task A_session_is_valid_on_every_node_until_its_token_is_revoked()
     {
-        using var first = await _cluster.Etcd().LogInAsync("brief", _cluster.Secret("brief"));
+        using var first = await _cluster.Etcd().LogInAsync("brief", _cluster.Secret("brief", "--all-keys"));
         using var second = _cluster.Etcd(1);
         second.Token = first.Token;
         await Eventually.HoldsAsync(() => SucceedsAsync(second.PutAsync("brief")), Eventually.Promptly);

@@ -17,7 +17,7 @@ internal sealed class EtcdConnectionTests
     public async Task An_unused_connection_and_an_unread_watch_stay_and_each_close_begins_with_GOAWAY()
     {
         using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
-        using var etcd = await cluster.Etcd().LogInAsync("app", cluster.Secret("app"));
+        using var etcd = await cluster.Etcd().LogInAsync("app", cluster.Secret("app", "--all-keys"));
         var revision = await etcd.PutAsync("k", new string('v', 500_000));
         etcd.Headers.Add("hasleader", "true");
         using var renewals = etcd.Open<LeaseResponse>("Lease/LeaseKeepAlive");

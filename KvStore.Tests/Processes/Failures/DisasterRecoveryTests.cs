@@ -82,9 +82,24 @@ internal sealed class DisasterRecoveryTests
     {
         using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
         var snapshot = cluster.PathOf("last.snapshot");
-        cluster.Done("token", "create", "shop");
-        cluster.Done("snapshot", "save", snapshot);
-        cluster.Done("token", "revoke", "shop");
+        cluster.Done("token", "create", "shop", "--all-keys");
+        var web = cluster.OutputOf("token", "create", "web", "--all-keys");
+        var vault = cluster.OutputOf("token", "create", "vault", "--role", "backup");
+        cluster.With("deleted", "v").Done("snapshot", "save", snapshot);
+        cluster.Destroy();
+        cluster.Start().Done("token", "create", "vault", "--role", "backup");
+
+        string[] restore = ["snapshot", "restore", snapshot, "--only-token"];
+        cluster.Operate([.. restore, "vault"]).Error.ShouldContain("with another secret");
+        cluster.Operate([.. restore, "wbe"]).Error.ShouldContain("no token of that name");
+        cluster.Done([.. restore, "web", "--plan"]).Out.ReplaceLineEndings(" ")
+            .ShouldMatch("web would be restored.*Rights: read and write all keys .* retired since is valid again");
+        cluster.Done("token", "list").Out.ShouldNotContain("web");
+        cluster.Done([.. restore, "web"]).Out.ShouldContain("web works again");
+        cluster.Done([.. restore, "web", "--json"]).Json.GetProperty("changed").GetBoolean().ShouldBeFalse();
+        Kvctl.Run(web, "get", "deleted", "--quorum").ExitCode.ShouldBe(3);
+        Kvctl.Run(vault, "get", "deleted", "--quorum").ExitCode.ShouldBe(7);
+
         cluster.Done("snapshot", "restore", snapshot, "--merge").Error.ShouldContain("lacks these tokens of the snapshot: shop");
         cluster.Done("token", "list").Out.ShouldNotContain("shop");
         cluster.Done("snapshot", "restore", snapshot, "--merge", "--tokens").Out.ShouldContain("Tokens restored: shop.");
@@ -130,7 +145,7 @@ internal sealed class DisasterRecoveryTests
         foreach (var key in (string[])["a/changed", "a/new", "b/other"]) cluster.Done("put", key, "new", "--strong");
         cluster.Done("put", "a/ttl", "old", "--ttl", "1h", "--strong");
         cluster.Done("delete", "a/deleted", "--strong");
-        await using var client = await KvClient.ConnectAsync(cluster.Done("token", "create", "app").Out.Trim());
+        await using var client = await KvClient.ConnectAsync(cluster.Done("token", "create", "app", "--all-keys").Out.Trim());
         await using var held = await client.LockAsync("a/lock");
         var changed = cluster.Done("export").Out;
 

@@ -222,7 +222,7 @@ internal sealed class LostDataTests
         AwaitStatus(others[0], "n1 is quarantined, because the others continue without it", "mistaken-recovery.md");
         others.ShouldAllBe(other => other.IsRunning);
         Put(string.Join(',', others.Select(other => other.Endpoint)), "key", "w");
-        Kvctl.Run(lone.LocalSocket, "cluster", "join", InvitationFor("n1", others[0])).Error.ReplaceLineEndings(" ").ShouldContain("mistaken-recovery.md");
+        Kvctl.Join(lone.LocalSocket, InvitationFor("n1", others[0])).Error.ReplaceLineEndings(" ").ShouldContain("mistaken-recovery.md");
 
         var kept = lone.DataDirectory + ".kept";
         lone.Stop();
@@ -257,7 +257,7 @@ internal sealed class LostDataTests
             "Before you delete any data");
         AwaitStatus(lone, "n2 was declared lost, but is running and may have newer writes", "n3 was declared lost, but is running and may have newer writes",
             "Before you delete any data");
-        Kvctl.Run(others[0].LocalSocket, "cluster", "join", InvitationFor("n2", lone)).Error.ShouldContain("this node still has its data");
+        Kvctl.Join(others[0].LocalSocket, InvitationFor("n2", lone)).Error.ShouldContain("this node still has its data");
 
         // The operator follows the runbook.
         lone.Stop();
@@ -386,6 +386,6 @@ internal sealed class LostDataTests
     private static void Replace(string name, KvdProcess member, KvdProcess empty)
     {
         var invitation = InvitationFor(name, member);
-        Eventually.Holds(() => Kvctl.Run(empty.LocalSocket, "cluster", "join", invitation), join => join.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Join(empty.LocalSocket, invitation), join => join.ExitCode == 0);
     }
 }

@@ -20,7 +20,7 @@ internal sealed class StarvedPoolTests
     public void Cache_calls_and_a_lock_survive_a_blocked_pool_and_a_restart([Values] bool isBySocket)
     {
         using var cluster = new KvdCluster(ClusterOptions.Static with { HasFailover = true }).Start();
-        var connection = isBySocket ? cluster.Nodes[0].LocalSocket : cluster.Done("token", "create", "app").Out.Trim();
+        var connection = isBySocket ? cluster.Nodes[0].LocalSocket : cluster.Done("token", "create", "app", "--all-keys").Out.Trim();
         using var program = new BackgroundProcess(
             "DOTNET_ThreadPool_ForceMaxWorkerThreads=4", "dotnet", typeof(StarvedPoolTests).Assembly.Location, Verb, connection).Prints("starved");
         foreach (var node in cluster.Nodes)

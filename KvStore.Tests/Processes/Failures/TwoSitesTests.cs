@@ -45,7 +45,7 @@ internal sealed class TwoSitesTests
         Directory.Delete(cluster["n1"].DataDirectory, recursive: true);
         cluster["n1"].Start();
         var invitation = KvdCluster.Retry(() => survivor, "cluster", "replace", "n1", "--json").Json.GetProperty("invitation").GetString()!;
-        KvdCluster.Retry(() => cluster["n1"].LocalSocket, "cluster", "join", invitation);
+        KvdCluster.Join(cluster["n1"].LocalSocket, invitation);
         AwaitBalance(cluster["n4"]);
         Kvctl.Run(survivor, "export").Out.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length.ShouldBe(Records);
     }

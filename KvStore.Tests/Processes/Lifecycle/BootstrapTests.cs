@@ -202,10 +202,10 @@ public sealed class BootstrapTests
             .Json.GetProperty("invitation").GetString()!;
 
     private static ProcessResult Join(KvdProcess node, string invitation, params string[] options) =>
-        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Join(node.LocalSocket, invitation, options), r => r.ExitCode == 0);
 
     private static string Refusal(KvdProcess node, string invitation) =>
-        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
+        Eventually.Holds(() => Kvctl.Join(node.LocalSocket, invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
             .Error;
 
     private static void WithNodes(Action<List<KvdProcess>> run) => WithNodes(3, run);

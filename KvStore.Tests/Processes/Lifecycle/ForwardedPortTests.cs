@@ -94,7 +94,7 @@ internal sealed class ForwardedPortTests
         var bootstrapped = KvdCluster.Retry(() => _nodes[0].LocalSocket,
             ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
         foreach (var i in (int[])[1, 2])
-            KvdCluster.Retry(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address",
+            KvdCluster.Join(_nodes[i].LocalSocket, bootstrapped.Json.GetProperty("invitation").GetString()!, "--address",
                 _routers[i].Address);
     }
 }

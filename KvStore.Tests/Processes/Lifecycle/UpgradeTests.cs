@@ -89,7 +89,7 @@ internal sealed class UpgradeTests
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdProcess.LongElectionTimeout);
         joining.Start();
         var invitation = KvdCluster.Retry(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
-        Eventually.Holds(() => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
+        Eventually.Holds(() => Kvctl.Join(joining.LocalSocket, invitation, "--timeout", "5s"),
             join => $"{join}".Contains($"install kvd {NewerRelease.Level.Release} or newer there", StringComparison.Ordinal));
     }
 

@@ -20,7 +20,7 @@ internal sealed class KeyChangeTests
     public async Task A_token_is_rotated_without_a_failed_request()
     {
         using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
-        var old = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "shop"));
+        var old = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "shop", "--all-keys"));
         await using var load = new Writing(old);
         var line = cluster.OutputOf("token", "rotate", "shop");
         await using var rotated = await KvClient.ConnectAsync(line);
@@ -44,13 +44,13 @@ internal sealed class KeyChangeTests
     public async Task The_cluster_key_is_rotated_and_the_old_one_gives_no_access()
     {
         using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
-        var line = cluster.OutputOf("token", "create", "shop");
+        var line = cluster.OutputOf("token", "create", "shop", "--all-keys");
         await using var load = new Writing(await KvClient.ConnectAsync(line));
         cluster.Operate("cluster", "rotate-key").Out.ShouldContain("sudo kvctl token rotate shop\n");
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n", "both keys count");
         var rotated = cluster.OutputOf("token", "rotate", "shop");
         Kvctl.Run(rotated, "get", "shop/1").Out.ShouldBe("book\n");
-        var later = cluster.OutputOf("token", "create", "later");
+        var later = cluster.OutputOf("token", "create", "later", "--all-keys");
         cluster.Operate("cluster", "rotate-key", "--finish").ExitCode.ShouldBe(ConditionFailed, "the load has the old connection string");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
@@ -116,13 +116,13 @@ internal sealed class KeyChangeTests
     {
         using var cluster = new KvdCluster(ClusterOptions.Failover).With("shop/1", "book");
         var asked = cluster.Nodes[1];
-        Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Error.ShouldContain("begin with 'sudo kvctl token create anybody'");
+        Kvctl.Run(asked.LocalSocket, "token", "create", "shop", "--all-keys").Error.ShouldContain("begin with 'sudo kvctl token create anybody --all-keys'");
         Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("The cluster is open");
         await using var load = new Writing(await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [asked.Endpoint] }));
         cluster.Nodes[away].Stop();
-        var opened = Kvctl.Run(asked.LocalSocket, "token", "create", "anybody");
+        var opened = Kvctl.Run(asked.LocalSocket, "token", "create", "anybody", "--all-keys");
         opened.ExitCode.ShouldBe(0, opened.ToString());
-        var line = Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Out.Trim();
+        var line = Kvctl.Run(asked.LocalSocket, "token", "create", "shop", "--all-keys").Out.Trim();
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(asked.LocalSocket, "token", "list").Out.ShouldContain("anybody: write; ");
         Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("can write without a token");

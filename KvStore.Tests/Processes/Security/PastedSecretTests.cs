@@ -28,6 +28,7 @@ internal sealed partial class PastedSecretTests
         ["outcome"] = ["--key=k"],
         ["rollback"] = ["--to=1s"],
         ["run-once"] = ["--every=1h"],
+        ["token create"] = ["--role=monitor"],
         ["token derive"] = ["--members=127.0.0.1", "--cluster-secret=key", "--secret-file=key"],
         ["token update"] = ["--role=read"],
         ["watch"] = ["--from=1"],
@@ -64,9 +65,6 @@ internal sealed partial class PastedSecretTests
         {
             foreach (var (place, paste) in PlacesOf(command, root).SelectMany(_ => Pastes, (one, text) => (one, text)))
             {
-                // That is the right place.
-                if (place?.Name == "--endpoints" && paste == _line) continue;
-
                 // These commands create files in the working directory, or start programs.
                 var isProcess = place is Argument or Option { Recursive: false }
                     && (RunsChild(command) || path is ["edit"] or [_, "save" or "drill" or "derive"]);
@@ -133,7 +131,7 @@ internal sealed partial class PastedSecretTests
         }
 
         var name = $"{Guid.NewGuid():N}";
-        _cluster.Done("token", "create", name);
+        _cluster.Done("token", "create", name, "--all-keys");
         for (var run = 0; run < 2; run++) _cluster.Done("token", "revoke", name, "--if-present");
         Kvctl.Run(_line, "put", name, "v", "--json").Json.GetProperty("key").GetRawText().ShouldContain(name);
     }

@@ -18,7 +18,7 @@ internal sealed class RefusedTokenTests
         using var cluster = new KvdCluster(ClusterOptions.Secured with { HasApi = true });
         var node = cluster["n1"];
         var file = cluster.PathOf("token");
-        await File.WriteAllTextAsync(file, cluster.OutputOf("token", "create", "shop"));
+        await File.WriteAllTextAsync(file, cluster.OutputOf("token", "create", "shop", "--all-keys"));
         string[] put =
             ["put", "k", "v", "--timeout", "30s", "--token-file", file, "--endpoints", $"127.0.0.1:{node.Port}"];
         (await CtlRun.OfAsync(put)).Code.ShouldBe(0);

@@ -17,8 +17,8 @@ internal sealed class SecretsTests
     public async Task Nothing_that_people_read_or_keep_has_a_secret_in_it()
     {
         using var cluster = new KvdCluster(ClusterOptions.Secured with { HasFailover = true }).With("shop/1", "book");
-        string[] lines = [cluster.OutputOf("token", "create", "shop"), cluster.OutputOf("token", "rotate", "shop"),
-            cluster.OutputOf("token", "create", "short", "--expires", "1h")];
+        string[] lines = [cluster.OutputOf("token", "create", "shop", "--all-keys"), cluster.OutputOf("token", "rotate", "shop"),
+            cluster.OutputOf("token", "create", "short", "--expires", "1h", "--all-keys")];
         cluster.Operate("token", "rotate", "shop", "--finish", "--force").ExitCode.ShouldBe(0);
         cluster.Operate("cluster", "rotate-key").ExitCode.ShouldBe(0);
         var file = ClusterFile.Read(new OsFileSystem(), cluster.Nodes[0].DataDirectory)!;

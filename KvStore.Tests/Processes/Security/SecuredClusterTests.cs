@@ -49,7 +49,7 @@ public sealed class SecuredClusterTests
     [Test]
     public async Task A_client_with_a_token_is_cut_off_when_it_is_revoked()
     {
-        await using var client = await KvClient.ConnectAsync(Create("writer"));
+        await using var client = await KvClient.ConnectAsync(Create("writer", "--all-keys"));
         await client.PutAsync("k"u8.ToArray(), "v"u8.ToArray());
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "token", "revoke", "writer").ExitCode.ShouldBe(0);
         await Task.Run(() => Eventually.Holds(() => Write(client), code => code == KvError.Unauthorized, TimeSpan.FromSeconds(10)));
@@ -58,7 +58,7 @@ public sealed class SecuredClusterTests
     [Test]
     public void A_client_with_another_key_or_secret_is_refused()
     {
-        var right = ConnectionString.Parse(Create("right"));
+        var right = ConnectionString.Parse(Create("right", "--all-keys"));
         using var other = TlsKey.Draw();
         Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ReplaceLineEndings(" ")
             .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"),
@@ -107,7 +107,7 @@ public sealed class SecuredClusterTests
     [Test]
     public void No_secret_is_in_the_logs()
     {
-        var secret = Convert.ToHexStringLower(ConnectionString.Parse(Create("quiet")).Credentials.Secret.Span);
+        var secret = Convert.ToHexStringLower(ConnectionString.Parse(Create("quiet", "--all-keys")).Credentials.Secret.Span);
         foreach (var node in _cluster.Nodes) node.Log.ShouldNotContain(secret);
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "token", "list", "--json").Out.ShouldNotContain(secret);
     }

@@ -92,7 +92,7 @@ internal sealed class TlsVersionTests
     {
         var file = Path.Combine(_cluster.Nodes[0].DataDirectory, "..", "openssl.cnf");
         File.WriteAllText(file, "openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n[c]\nMaxProtocol=TLSv1.2\n");
-        var token = _cluster.OutputOf("token", "create", "old");
+        var token = _cluster.OutputOf("token", "create", "old", "--all-keys");
         var value = new string('v', 100_000);
         Eventually.Holds(() => Run(0, "put", "k", value), put => put.ExitCode == 0);
         Run(0, "get", "k").Out.Trim().ShouldBe(value);

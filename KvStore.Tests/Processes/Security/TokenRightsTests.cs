@@ -23,7 +23,7 @@ internal sealed class TokenRightsTests
     public async Task Start()
     {
         _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
-        _all = await _cluster.Etcd().LogInAsync("all", _cluster.Secret("all"));
+        _all = await _cluster.Etcd().LogInAsync("all", _cluster.Secret("all", "--all-keys"));
         foreach (var folder in "abc") await _all.PutAsync($"{folder}/k", "v");
     }
 
@@ -160,7 +160,7 @@ internal sealed class TokenRightsTests
 
         Run("put {etcd}from/k v");
         var id = _cluster.Done("copy", "{etcd}from/", "{etcd}to/", "--json").Last.GetProperty("change_id").GetString()!;
-        Kvctl.Run(line, "undo", id, "--prefix", "{etcd}to/", "--plan").ExitCode.ShouldBe(0);
+        Kvctl.Run(line, "undo", id, "--prefix", "{etcd}to/", "--plan").ExitCode.ShouldBe(7);
         Kvctl.Run(line, "undo", id, "--prefix", "{etcd}to/").ExitCode.ShouldBe(7);
         Kvctl.Run(line, "copy", "{etcd}to/", "{etcd}a/copy/").ExitCode.ShouldBe(0);
         Run("token update viewer --prefix other/ --yes");
@@ -171,7 +171,7 @@ internal sealed class TokenRightsTests
     [Test]
     public async Task Read_prefixes_are_shown_compared_and_restored()
     {
-        using var http = _cluster.Client(0, SecretOf(Run("token create shown")));
+        using var http = _cluster.Client(0, SecretOf(Run("token create shown --all-keys")));
         Run("token update shown --prefix s/ --read-prefix e/").ShouldStartWith(
             "Old rights: read and write all keys\n"
             + "New rights: read and write keys that begin with s/, and read keys that begin with e/\n");
@@ -187,27 +187,10 @@ internal sealed class TokenRightsTests
         var file = _cluster.PathOf("tokens.snapshot");
         _cluster.Done("snapshot", "save", file);
         Run("token revoke shown");
-        _cluster.Done("snapshot", "restore", file, "--only-token", "shown");
-        Run("token list").ShouldContain("shown: write s/ and read e/;");
+        ErrorOf($"snapshot restore {file} --only-token shown").ReplaceLineEndings(" ")
+            .ShouldContain("write s/ and read e/");
 
         string ErrorOf(string command) => _cluster.Operate(command.Split(' ')).Error;
-    }
-
-    [Test]
-    public void A_restored_token_names_its_rights_and_its_secret_and_has_a_plan()
-    {
-        var file = _cluster.PathOf("leaked.snapshot");
-        Run("token create leaked");
-        Run($"snapshot save {file}");
-        Run("token revoke leaked");
-        foreach (var option in (string[])[" --plan", ""])
-        {
-            Run("token list").ShouldNotContain("leaked");
-            var said = Run($"snapshot restore {file} --only-token leaked{option}").ReplaceLineEndings(" ");
-            said.ShouldMatch("Rights: read and write all keys .* retired since is valid again");
-        }
-
-        Run("token list").ShouldContain("leaked");
     }
 
     [Test]

@@ -122,7 +122,7 @@ internal sealed class DeployTests : RollingFixture
         File.WriteAllText(file, $"{source}\n");
         if (!File.Exists(token)) File.WriteAllText(token, Cluster.TokenFor($"{Name}-deploy", Env));
         string[] wait = options.Contains("--wait") ? [] : ["--wait", "2m"];
-        return new(["KVCTL_MANUAL=false", "kvctl", "--endpoints", File.ReadAllText(token).Trim(), "sync", file, Env,
+        return new(["KVCTL_MANUAL=false", "kvctl", "--token-file", token, "sync", file, Env,
             .. wait, .. options]);
     }
 }

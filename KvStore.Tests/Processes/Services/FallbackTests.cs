@@ -78,7 +78,7 @@ internal sealed class FallbackTests
     [TestCase("exec kvctl register lock/up-$$ 1 -- $LOCK", true)]
     public void Only_a_command_that_does_nothing_but_wait_for_a_lock_is_a_standby(string script, bool isStandby)
     {
-        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
+        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock", "--all-keys"));
         using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x")
             .Prints("held");
         using var service = BackgroundProcess.Kvctl(
@@ -105,7 +105,7 @@ internal sealed class FallbackTests
     [Test]
     public void A_standby_proves_no_values_until_it_has_the_lock()
     {
-        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock"));
+        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock", "--all-keys"));
         using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x")
             .Prints("held");
         using var standby = BackgroundProcess.Kvctl(

@@ -11,7 +11,7 @@ internal sealed class LeaseRevocationTests
     public async Task An_operator_revokes_the_leases_that_a_token_has_granted_through_any_node_and_listener()
     {
         using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
-        var secret = cluster.Secret("shop");
+        var secret = cluster.Secret("shop", "--all-keys");
         using var http = new HttpClient { DefaultRequestHeaders = { Authorization = new("Bearer", secret) } };
         for (var node = 0; node < 3; node++)
         {
@@ -20,7 +20,7 @@ internal sealed class LeaseRevocationTests
             (await http.PostAsync(new Uri($"http://127.0.0.1:{cluster.ApiPorts[node]}/v1/leases/a?ttl=1h"), null)).EnsureSuccessStatusCode();
         }
 
-        using var other = BackgroundProcess.Kvctl(cluster.OutputOf("token", "create", "billing"), "lock", "b", "--", "sh", "-c", "echo held; cat");
+        using var other = BackgroundProcess.Kvctl(cluster.OutputOf("token", "create", "billing", "--all-keys"), "lock", "b", "--", "sh", "-c", "echo held; cat");
         other.Prints("held");
         var socket = cluster.Nodes[0].LocalSocket;
         foreach (var unset in (string[][])[[], [""], ["--owner", ""], ["", "--owner", "shop"]])

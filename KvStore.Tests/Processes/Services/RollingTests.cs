@@ -91,7 +91,7 @@ internal sealed class RollingTests : RollingFixture
         instance.Prints("1\n2\n3\n");
     }
 
-    [TestCase("--role read")]
+    [TestCase("--role read --all-keys")]
     [TestCase("--role read --prefix ENV")]
     [TestCase("--prefix other/ --read-prefix ENV")]
     public void A_token_without_the_right_keeps_the_program_running_and_names_the_update(string rights)

@@ -48,7 +48,7 @@ internal sealed class ServiceTokenTests
     [Test]
     public void A_revoked_token_stops_the_commands_of_exec_and_watch()
     {
-        var token = _cluster.OutputOf("token", "create", "brief", "--role", "read");
+        var token = _cluster.OutputOf("token", "create", "brief", "--role", "read", "--all-keys");
         string[] command = ["--", "sh", "-c", "trap 'echo stopped; exit 0' TERM; sleep 600 & echo running; wait"];
         using var service =
             BackgroundProcess.Kvctl(token, ["exec", "--env", "none/", "--restart-on-change", .. command]);

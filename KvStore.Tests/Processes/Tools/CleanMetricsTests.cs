@@ -59,8 +59,8 @@ internal sealed class CleanMetricsTests
     [Test]
     public async Task Locks_and_leases_of_the_clients()
     {
-        var line = _cluster.OutputOf("token", "create", "library");
-        var secret = _cluster.Secret("http");
+        var line = _cluster.OutputOf("token", "create", "library", "--all-keys");
+        var secret = _cluster.Secret("http", "--all-keys");
         var before = await FailuresAsync();
         await using var client = await KvClient.ConnectAsync(line);
         await (await client.LockAsync("held")).ReleaseAsync();

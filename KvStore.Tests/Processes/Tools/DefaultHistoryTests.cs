@@ -55,9 +55,9 @@ internal sealed class DefaultHistoryTests
         // This makes it a bulk load, which is not recorded.
         lines = [.. lines, .. Enumerable.Repeat((byte)'\n', 200_000)];
         Kvctl.RunWithInput(cluster.Nodes[0].LocalSocket, lines, "import", "-", "--format", "env", "--prefix", "shop/").ExitCode.ShouldBe(0);
-        await using var client = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "program"));
+        await using var client = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "program", "--all-keys"));
         var undo = UndoScene.UndoOf(cluster.OutputOf("delete", "--prefix", "shop/"));
-        var other = cluster.OutputOf("token", "create", "other");
+        var other = cluster.OutputOf("token", "create", "other", "--all-keys");
 
         var running = Task.Run(() => cluster.Done(undo));
         var (written, taken) = (0, 0);

@@ -54,27 +54,6 @@ internal sealed class IncrementalSnapshotTests
     }
 
     [Test]
-    public void One_token_returns_without_deleted_keys_and_other_tokens()
-    {
-        var shop = _cluster.OutputOf("token", "create", "shop");
-        _cluster.With("deleted", "v").Done("token", "create", "stolen");
-        Save();
-        foreach (var command in (string[])["delete deleted", "token revoke shop", "token revoke stolen"])
-            _cluster.Done(command.Split(' '));
-
-        string[] restore = ["snapshot", "restore", _directory, "--only-token"];
-        Kvctl.Run(_token, [.. restore, "shop"]).ExitCode.ShouldBe(7);
-        _cluster.Done([.. restore, "shop", "--plan"]).Out.ShouldContain("shop would be restored");
-        _cluster.Operate([.. restore, "shpo"]).Error.ShouldContain("no token of that name");
-        _cluster.Done([.. restore, "shop"]).Out.ShouldContain("shop works again");
-        Kvctl.Run(shop, "get", "deleted", "--quorum").ExitCode.ShouldBe(3);
-        _cluster.Done([.. restore, "shop", "--json"]).Json.GetProperty("changed").GetBoolean().ShouldBeFalse();
-        _cluster.OutputOf("token", "list").ShouldNotContain("stolen");
-        _cluster.Done("token", "create", "stolen");
-        _cluster.Operate([.. restore, "stolen"]).Error.ShouldContain("with another secret");
-    }
-
-    [Test]
     public async Task On_a_terminal_a_restore_names_the_keys_that_it_deletes()
     {
         _cluster.With("asked/old", "right");
@@ -101,11 +80,11 @@ internal sealed class IncrementalSnapshotTests
     [Test]
     public async Task A_backup_token_changes_nothing_and_gains_no_other_token()
     {
-        var writer = _cluster.OutputOf("token", "create", "writer");
+        var writer = _cluster.OutputOf("token", "create", "writer", "--all-keys");
         Kvctl.Run(writer, "snapshot", "save", _directory).Error.ShouldContain("role backup");
         var tokens = ChainFile.TryRead(Save().GetProperty("file").GetString()!, out _)!.Tokens!;
         tokens.Tokens.Single(token => token.Name == "vault").Role.ShouldBe(AccessRole.Backup);
-        foreach (var command in (string[])["put k v", "delete k", "token create more", "token revoke writer", "cluster secret", "repair"])
+        foreach (var command in (string[])["put k v", "delete k", "token create more --all-keys", "token revoke writer", "cluster secret", "repair"])
             Kvctl.Run(_token, command.Split(' ')).ExitCode.ShouldBe(7, command);
 
         var hash = tokens.Tokens.Single(token => token.Name == "writer").Hash;

@@ -27,7 +27,7 @@ public sealed class KeyBrowserTests
     {
         _browser = new Chromium($"--host-resolver-rules=MAP {RemoteHost} 127.0.0.1");
         _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
-        _writer = CreateToken("writer");
+        _writer = CreateToken("writer", "--all-keys");
         _client = await KvClient.ConnectAsync(_writer);
         await PutAsync("shop/1", "book");
     }

@@ -26,7 +26,7 @@ internal sealed class RollbackCommandTests
 
         // These tests are about the policies of prefixes, also where no policy applies.
         _cluster.Done("history", "disable", "--manual");
-        _token = _cluster.OutputOf("token", "create", "deploy");
+        _token = _cluster.OutputOf("token", "create", "deploy", "--all-keys");
         _client = await KvClient.ConnectAsync(_token);
     }
 
@@ -42,7 +42,7 @@ internal sealed class RollbackCommandTests
     {
         const string Key = "{etcd}authors/k";
         _cluster.Done("history", "enable", "{etcd}authors/", "--keep", "50");
-        var (user, secret) = (KvStore.Daemon.Config.LoginUser.Own, _cluster.Secret("web"));
+        var (user, secret) = (KvStore.Daemon.Config.LoginUser.Own, _cluster.Secret("web", "--all-keys"));
         var expected = new List<string>();
         for (var node = 0; node < 3; node++)
         {

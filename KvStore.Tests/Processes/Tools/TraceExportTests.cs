@@ -59,7 +59,7 @@ internal sealed class TraceExportTests
     [Test]
     public async Task Only_sampled_HTTP_requests_are_exported_and_a_failed_condition_is_no_error()
     {
-        using var http = _cluster.Client(0, _cluster.Secret("web"));
+        using var http = _cluster.Client(0, _cluster.Secret("web", "--all-keys"));
         var (unsampled, sampled) = ($"{ActivityTraceId.CreateRandom()}", $"{ActivityTraceId.CreateRandom()}");
         (await http.SendAsync("PUT /v1/keys/k", "v", $"traceparent: 00-{unsampled}-{Parent}-00")).Expect(200);
         (await http.SendAsync("PUT /v1/keys/k", "v", "traceparent: malformed")).Expect(200);
@@ -72,7 +72,7 @@ internal sealed class TraceExportTests
     [Test]
     public async Task A_refused_export_is_repeated_with_the_name_and_headers_of_the_variables()
     {
-        using var http = _cluster.Client(0, _cluster.Secret("again"));
+        using var http = _cluster.Client(0, _cluster.Secret("again", "--all-keys"));
         var trace = $"{ActivityTraceId.CreateRandom()}";
         _collector.Refusals.Enqueue(503);
         (await http.SendAsync("PUT /v1/keys/k", "v", $"traceparent: 01-{trace}-{Parent}-01-later-fields")).Expect(200);

@@ -21,8 +21,8 @@ internal sealed class UsageTests
     public async Task Start()
     {
         _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
-        _client = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", "writer"));
-        _all = _cluster.Secret("all");
+        _client = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", "writer", "--all-keys"));
+        _all = _cluster.Secret("all", "--all-keys");
     }
 
     [OneTimeTearDown]

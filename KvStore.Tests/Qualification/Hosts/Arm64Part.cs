@@ -26,7 +26,7 @@ internal sealed class Arm64Part : IPart
         // With small memtables, both architectures write tables.
         var variables = new Dictionary<string, string> { ["KVD_STORAGE__MEMTABLE"] = "1MiB" };
         using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, Variables = variables });
-        var connection = cluster.OutputOf("token", "create", Token, "--role", "write", "--timeout", "1m");
+        var connection = cluster.OutputOf("token", "create", Token, "--role", "write", "--timeout", "1m", "--all-keys");
         var writes = new AcknowledgedWrites(checks, connection, valueBytes: 4_000, stop);
         var steps = new Steps(checks, cluster, connection, writes);
         var arm = new Programs("arm64", Emulated(directory, "kvd"), Emulated(directory, "kvctl"));

@@ -69,7 +69,7 @@ internal sealed class BootPart : IPart
             first.Start($"{Released}/kvd");
             second.Start($"{Released}/kvd");
             AwaitCluster();
-            return Operate("token", "create", "writer", "--role", "write");
+            return Operate("token", "create", "writer", "--role", "write", "--all-keys");
         }
 
         public async Task UpgradeAsync(AcknowledgedWrites writes)

@@ -25,7 +25,7 @@ internal sealed class SoakPart(int minutes) : IPart
         var backups = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
         cluster.Variables[Settings.Snapshots.EnvironmentVariable] = backups;
         cluster.Start().Done("history", "enable", "config/");
-        var access = new ClientAccess(cluster, cluster.OutputOf("token", "create", ClientAccess.Token));
+        var access = new ClientAccess(cluster, cluster.OutputOf("token", "create", ClientAccess.Token, "--all-keys"));
         using var clients = new LongLivedClients(cluster, access);
         if (!clients.Check(checks, "at the start")) return;
 

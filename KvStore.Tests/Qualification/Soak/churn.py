@@ -47,8 +47,9 @@ def post(urls, n, path, headers, **fields):
 
 
 def kvctl(*words, endpoints=SOCKET):
-    command = ["kvctl", "--endpoints", endpoints, "--timeout", f"{TIMEOUT}s", *words]
-    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    command = ["kvctl", "--timeout", f"{TIMEOUT}s", *words]
+    variables = {**os.environ, "KVCTL_ENDPOINTS": endpoints}
+    result = subprocess.run(command, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     assert result.returncode == 0, (words, result.returncode, result.stderr)
     return result.stdout.strip()
 
@@ -103,7 +104,7 @@ def killed(n):
 
 def operator(n):
     """A backup, manual changes, the restart of a service, and the whole life of a token."""
-    token = kvctl("token", "create", f"t{n}")
+    token = kvctl("token", "create", f"t{n}", "--all-keys")
     try:
         kvctl("snapshot", "save", "--incremental", BACKUPS)
         kvctl("put", f"manual/{n}", "x")

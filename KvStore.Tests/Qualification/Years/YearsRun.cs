@@ -22,7 +22,7 @@ internal sealed class YearsRun(Checks checks, KvdCluster cluster, MovedClocks cl
     {
         cluster.Done("history", "enable", "config/");
         var space = new DeadSpace(checks, cluster, clocks);
-        using (var clients = StartClients(cluster.OutputOf("token", "create", ClientAccess.Token)))
+        using (var clients = StartClients(cluster.OutputOf("token", "create", ClientAccess.Token, "--all-keys")))
         {
             _inspection.Run("at the start", clients);
             await CrossAsync("2^31 ms of uptime", clocks.UntilUptime(1u << 31), clients);
@@ -89,7 +89,7 @@ internal sealed class YearsRun(Checks checks, KvdCluster cluster, MovedClocks cl
     {
         const string name = "quarterly";
         const int warning = 1, refused = 7;
-        var token = cluster.OutputOf("token", "create", name, "--expires", "90d");
+        var token = cluster.OutputOf("token", "create", name, "--expires", "90d", "--all-keys");
         clocks.Jump(TimeSpan.FromDays(70));
         checks.Await("day 70 of a token's 90: check does not warn", UseAndCheck, check => check.ExitCode == 0);
         clocks.Jump(TimeSpan.FromDays(10));

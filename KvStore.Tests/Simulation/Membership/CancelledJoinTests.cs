@@ -13,7 +13,7 @@ internal sealed class CancelledJoinTests
 
     [Test]
     public void Only_a_new_command_brings_the_node_in(
-        [Values("", "sim3")] string replaced, [Values] bool restarts, [Values] bool keepsInvitation)
+        [Values("", "sim3")] string replaced, [Values] bool restarts, [Values] bool triesOldInvitation)
     {
         using var cluster = new SimCluster(1, SimCluster.SmallOptions);
         cluster.Bootstrap(3, 16);
@@ -23,9 +23,9 @@ internal sealed class CancelledJoinTests
 
         ShouldStayCancelled(cluster, host, restarts);
 
-        if (keepsInvitation)
-            cluster.Await(host.Join(invitation)).Error.ShouldNotBeNull().Message.ShouldContain("was cancelled");
-        cluster.BodyOf(host.Join(keepsInvitation ? invitation : Invite(cluster, replaced)));
+        foreach (var refusal in triesOldInvitation ? (string[])["was cancelled", "has admitted all"] : [])
+            cluster.Await(host.Join(invitation)).Error.ShouldNotBeNull().Message.ShouldContain(refusal);
+        cluster.BodyOf(host.Join(Invite(cluster, replaced)));
         cluster.World.RunUntil(() => cluster.IsUp(5) && cluster.IsSettled(), 60 * Second).ShouldBeTrue(cluster.Told);
     }
 
@@ -78,6 +78,7 @@ internal sealed class CancelledJoinTests
         var member = cluster.HostOf(1);
         Invitation.TryParse(Invite(cluster, replaced: ""), out var invitation).ShouldBeTrue();
         var issued = DateTimeOffset.FromUnixTimeMilliseconds(member.Clock.WallMs + 65_000) - Invitation.Lifetime;
-        return $"{invitation with { Proof = Invitation.ProofOf(member.Process!.Lifecycle.Cluster!.Secret.Span, issued) }}";
+        var secret = member.Process!.Lifecycle.Cluster!.Secret;
+        return $"{invitation with { Proof = Invitation.SingleProofOf(secret.Span, issued, default, serial: 1) }}";
     }
 }

@@ -157,21 +157,34 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
 
         var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
         var missing = saved.Tokens.ExceptBy(known.Tokens.Select(token => token.Name), token => token.Name).ToList();
-        string[] names = [.. missing.Select(token => token.Name)];
-        if (names.Length == 0) return [];
+        if (missing.Count == 0) return [];
         if (!isAsked)
         {
-            context.Say($"kvctl: the cluster lacks these tokens of the snapshot: {Spoken.And(names)}. --tokens adds them");
+            var lacked = Spoken.And(missing.Select(token => token.Name));
+            context.Say($"kvctl: the cluster lacks these tokens of the snapshot: {lacked}. "
+                + "--tokens adds those that it has not revoked");
             return [];
         }
 
+        var names = new List<string>();
         foreach (var token in missing)
         {
             var change = await TokenRestore.AdmissionOfAsync(token, client, context);
+            var isRevoked = token.Name == AccessToken.Anybody
+                ? known.HasRevokedAnybody
+                : await TokenRestore.IsRevokedAsync(change, client, context);
+            if (isRevoked)
+            {
+                context.Say($"kvctl: the token {token.Name} is left out, because this cluster has revoked it");
+                continue;
+            }
+
             await context.Retry.RunAsync(async _ => await client.Admin.ChangeAsync(change, cancellation: context.Interrupted), context.Interrupted);
             HasWritten = true;
+            names.Add(token.Name);
         }
 
+        if (names.Count == 0) return [];
         await TokenSurvey.SpreadAsync(client, reply => reply.Tokens.Any(token => token.Name == names[^1]), context.Interrupted);
         return names;
     }

@@ -25,15 +25,21 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
                 throw Refusal(
                     KvError.ConditionFailed,
                     $"the cluster has a token {name} with another secret",
-                    $"'sudo kvctl token rotate {name}' prints a new connection string. "
-                    + "The saved secret may have been retired after a leak. "
-                    + $"To bring it back all the same, first run 'sudo kvctl token revoke {name}'");
+                    $"'sudo kvctl token rotate {name}' prints a new connection string");
             }
 
             return Print(unchanged, isChanged: false, $"The cluster has the token {name}, so nothing has changed.\n");
         }
 
         var change = await AdmissionOfAsync(token, client, context);
+        if (await IsRevokedAsync(change, client, context))
+        {
+            throw Refusal(
+                AccessToken.SecretRevoked,
+                $"the saved secret of the token {name} was revoked, and stays invalid",
+                $"'sudo kvctl token create {name}' issues a new one. The token could {TokenText.Scope(token)}");
+        }
+
         var hasExpired = token.EndsMs != 0 && token.EndsMs <= TokenSurvey.NowMs(client, known);
         var details = DetailsOf(change.Token, hasExpired);
         if (context.Settings.Json) context.Say(details.TrimEnd());
@@ -55,6 +61,22 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         context.Say($"kvctl: the token {token.Name} loses its read prefixes, which need feature level "
             + $"{FeatureLevel.EditableRights}. After the upgrade, add them with 'sudo kvctl token update'");
         return new ChangeRequest.Admit(token with { ReadPrefixes = [] });
+    }
+
+    /// <summary>Asks the cluster whether it has revoked the secret of a saved token.</summary>
+    public static async Task<bool> IsRevokedAsync(ChangeRequest.Admit change, KvClient client, CtlContext context)
+    {
+        try
+        {
+            var (plan, interrupted) = (change with { IsPlan = true }, context.Interrupted);
+            await context.Retry.RunAsync(
+                async _ => await client.Admin.ChangeAsync(plan, cancellation: interrupted), interrupted);
+            return false;
+        }
+        catch (KvException refusal) when (refusal.Code == AccessToken.SecretRevoked)
+        {
+            return true;
+        }
     }
 
     private static string DetailsOf(AccessToken token, bool hasExpired)
@@ -80,14 +102,14 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         var found = saved.FirstOrDefault(token => token.Name == name) ?? throw Refusal(
             KvError.NotFound,
             $"the restore point has no token of that name: it has {names}",
-            "choose a restore point from before the revocation");
+            "choose another restore point");
 
         // The key may have been replaced because it was stolen with the tokens.
         if (snapshot.Tokens!.Key == client.Credentials?.Cluster) return found;
         throw Refusal(
             KvError.ConditionFailed,
             "this cluster has another secret than that of the snapshot, or is open",
-            $"create a new token with 'sudo kvctl token create {name}'");
+            $"create a new token with 'sudo kvctl token create {name} --prefix PREFIX'");
     }
 
     private int Print(ChangeReply reply, bool isChanged, string text)

@@ -61,6 +61,13 @@ internal sealed class GlobalOptions
     public Settings Read(ParseResult parse, Func<string, string?> environment, bool isForOwnNode)
     {
         var (endpoints, tokenFile) = (parse.GetValue(_endpoints), parse.GetValue(_tokenFile));
+        if (endpoints?.Contains(ConnectionString.Scheme, StringComparison.Ordinal) == true)
+        {
+            throw new UsageException(
+                "--endpoints: a connection string has a secret, and every user of this host can read arguments. "
+                + $"Save it in a file and give --token-file, or put it into {ConnectionSource.EndpointsVariable}");
+        }
+
         var heeded = isForOwnNode ? SocketsOnly(environment) : environment;
         var cluster = FindCluster(heeded, endpoints, tokenFile);
         var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
