@@ -29,7 +29,8 @@ internal static class RunCommand
                 log.LogInformation("this process may use only {MiB} MiB of memory, so it has smaller default budgets", MemoryLimit.Bytes >> 20);
             using var notifier = SystemdNotifier.FromEnvironment(ConfigSources.ProcessEnvironment(), log);
             var failure = new FailureLatch(log, host.Services.GetRequiredService<IHostApplicationLifetime>());
-            using var node = new NodeHost(config, OptionsOf(config), log, failure.Report);
+            using var node = new NodeHost(
+                config, OptionsOf(config), log, failure.Report, JournalStream.IsStandardError);
             using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
             {
                 signal.Cancel = true;

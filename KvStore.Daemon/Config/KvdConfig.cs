@@ -125,6 +125,8 @@ public sealed record KvdConfig
     /// <summary>The URL to which the node sends traces. Null if it sends none.</summary>
     internal Uri? OtlpEndpoint { get; init; }
 
+    internal AuditSetting Audit { get; init; } = AuditSetting.Off;
+
     /// <summary>Every setting's text and origin, in the order of <see cref="Settings.All"/>, as they were read.</summary>
     public required IReadOnlyList<ConfigValue> Values { get; init; }
 
@@ -186,6 +188,7 @@ public sealed record KvdConfig
             MaxUncommittedBytes = ConfigValues.Bytes(reader[Settings.Uncommitted], 1 << 20, 1L << 40),
             SlowRequestMs = ConfigValues.Milliseconds(reader[Settings.SlowRequest], 0, LongestIntervalMs),
             OtlpEndpoint = ReadCollector(reader[Settings.OtlpEndpoint]),
+            Audit = AuditSetting.Of(reader[Settings.AuditPrefixes]),
             Values = reader.Values,
             Warnings = reader.Warnings,
         };

@@ -66,6 +66,8 @@ public static class Settings
 
     internal static readonly Setting OtlpEndpoint = new("tracing", "otlp_endpoint", "");
 
+    internal static readonly Setting AuditPrefixes = new("audit", "prefixes", "");
+
     /// <summary>In the order in which reports and the configuration file show them.</summary>
     public static readonly IReadOnlyList<Setting> All =
     [
@@ -79,6 +81,7 @@ public static class Settings
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,
         OtlpEndpoint,
+        AuditPrefixes,
     ];
 
     private static string HostName()

@@ -141,6 +141,8 @@ internal static class MetricTable
                 + "count.",
             counts => counts.Errors),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
+        Counter("kvd_audit_dropped_total", "Accesses to audited keys that the audit log has left out.",
+            s => s.AuditDropped),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),
         Counter("kvd_refusals_total", "Requests refused as overloaded, by the limit that refused them.", ["cause"],
             s => OverloadCause.All.Select(cause => new Series(s.Totals.Sum(c => c.Refusals[cause.Number]), cause.Name))),

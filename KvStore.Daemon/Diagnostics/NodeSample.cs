@@ -42,6 +42,8 @@ public sealed record NodeSample
 
     public long AccessRefusals { get; init; }
 
+    internal long AuditDropped { get; init; }
+
     public long FramesReceived { get; init; }
 
     public long FramesSent { get; init; }

@@ -69,31 +69,41 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
     /// <exception cref="EtcdException">The token does not allow the call.</exception>
     public void Authorize(EtcdExchange exchange, EtcdCall call, EtcdValidation check)
     {
-        if (exchange.Principal.Token is not { } token) return;
-
-        // A lease call names no key. Its token must cover at least one key under {etcd}.
-        var isAllowed = token.Allows(check.MayWrite ? AccessRole.Write : AccessRole.Read)
-            && check.Accesses.TrueForAll(access => token.Covers(access.Keys, access.Writes))
-            && (token.Prefixes.Count == 0 || token.PrefixesFor(check.MayWrite).Any(HasEtcdKeys));
+        var principal = exchange.Principal;
+        var token = principal.Token;
+        var isAllowed = token is null || Allows(token, check);
+        host.Audit.OnEtcdCall(principal, call, check, !isAllowed);
         if (!isAllowed) throw Refusal(exchange.Connection, Login.MissingToken(host), EtcdException.PermissionDenied);
 
         // Read prefixes do not count for leases, because a revocation deletes keys.
-        if (token.Covers(EtcdKeys.All, writes: true)) return;
+        if (token is null || token.Covers(EtcdKeys.All, writes: true)) return;
         call.Token = token.Name;
         call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
     }
 
-    public static bool MayRead(EtcdExchange exchange, KeyRange keys) =>
-        exchange.Principal.Token is not { } token
-        || (token.Allows(AccessRole.Read) && token.Covers(keys, writes: false));
+    /// <summary>Checks a watch against the caller's token, when it begins and before each of its events.</summary>
+    public bool MayWatch(EtcdExchange exchange, KeyRange keys)
+    {
+        var principal = exchange.Principal;
+        var isAllowed = principal.Token is not { } token
+            || (token.Allows(AccessRole.Read) && token.Covers(keys, writes: false));
+        host.Audit.OnEtcdWatch(principal, keys, !isAllowed);
+        return isAllowed;
+    }
 
     /// <summary>
-    /// Whether a change is older than the caller's right to read its key, so that the value before it is hidden. A reader
-    /// needs the later revisions, because etcd's clients list in pages, and then watch from the listing's revision.
+    /// Whether a change is older than the caller's right to read its key, so that the value before it is hidden. A
+    /// reader needs the later revisions, because etcd's clients list in pages, and then watch from that revision.
     /// </summary>
     public static bool IsHidden(EtcdExchange exchange, HistoryChange change) =>
         exchange.Principal.Token is { } token && (ulong)change.Record.Revision.WallMs < token.ReadsSinceMs
         && !token.MaySeePast(KeyRange.OfKey(change.Key));
+
+    /// <summary>A lease call names no key. Its token must cover at least one key under {etcd}.</summary>
+    private static bool Allows(AccessToken token, EtcdValidation check) =>
+        token.Allows(check.MayWrite ? AccessRole.Write : AccessRole.Read)
+        && check.Accesses.TrueForAll(access => token.Covers(access.Keys, access.Writes))
+        && (token.Prefixes.Count == 0 || token.PrefixesFor(check.MayWrite).Any(HasEtcdKeys));
 
     private static bool HasEtcdKeys(ReadOnlyMemory<byte> prefix) =>
         prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span);

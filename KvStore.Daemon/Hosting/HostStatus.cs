@@ -32,6 +32,7 @@ internal static class HostStatus
             NewestSnapshotMs = (ulong)(backup.SnapshotMs ?? 0),
             Expiries = host.Expiries.WarningsOn(config.NodeName, (long)host.TokenTimeMs),
             RefusedTokens = host.RecentTokens.Refused(),
+            AuditDigest = config.Audit.Digest,
         };
     }
 }

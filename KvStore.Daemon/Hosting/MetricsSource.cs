@@ -19,6 +19,7 @@ internal static class MetricsSource
             FramesReceived = host.FramesReceived,
             FramesSent = host.FramesSent,
             AccessRefusals = host.AccessRefusals,
+            AuditDropped = host.AuditDropped,
             Tokens = [.. host.Activity.Counts],
             Expiries = host.Expiries.All,
             Backup = backup.Report,

@@ -12,6 +12,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Audit;
 using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Membership;
@@ -55,6 +56,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly NodeMetrics _metrics = new(BuildInfo.Version);
     private readonly long _startedMs = Environment.TickCount64;
     private readonly TraceExport? _traces;
+    private readonly AuditWriter? _auditWriter;
     private readonly Timer _secondTimer;
     private readonly NodeRunner _runner;
     private readonly MembershipHandler _membershipHandler;
@@ -80,7 +82,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     /// <summary>Locks the data directory. Nothing listens yet.</summary>
     /// <exception cref="DiskException">The directory cannot be used, or another process uses it.</exception>
     /// <exception cref="NewerReleaseException">The cluster needs a newer release.</exception>
-    public NodeHost(KvdConfig config, NodeOptions options, ILogger log, Action<Exception> fatal)
+    public NodeHost(KvdConfig config, NodeOptions options, ILogger log, Action<Exception> fatal,
+        bool logsToJournal = false)
     {
         _config = config;
         _log = new CountedLog(log, _clock);
@@ -97,6 +100,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _loops = new EventLoops(options.Shards, fatal);
         var platform = new OsPlatform(config, files, _clock, fatal);
         Activity = new ClientActivity(_clock);
+        var audited = new AuditedPrefixes(config.Audit.Prefixes);
+        _auditWriter = audited.IsEmpty ? null : new AuditWriter(Console.Error, logsToJournal);
+        Audit = new AuditLog(audited, config.NodeName, _clock, line => _auditWriter!.TryWrite(line));
         _traces = config.OtlpEndpoint is { } collector ? new TraceExport(collector, config.NodeName, _clock, _log) : null;
         _runner = new NodeRunner(config.DataDirectory, options, platform, _loops, new MetricsObserver(_metrics, Activity.Sampler, _traces), _log);
         Lifecycle = new NodeLifecycle(config, options, platform, _runner, _log);
@@ -122,6 +128,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public BackupMonitor Backups { get; }
 
     public ClientActivity Activity { get; }
+
+    public AuditLog Audit { get; }
+
+    public long AuditDropped => Audit.Dropped + (_auditWriter?.Failures ?? 0);
 
     /// <summary>
     /// A node of an open cluster answers TLS, too, because the caller may know that the cluster is secured by now. An empty node answers with a random key, so
@@ -249,8 +259,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     {
         var principal = request.Context.Principal;
         if (principal?.Author is { } client) Activity.OnRequest(client, request.Type, request.Body);
-        var refusal = Authorization.FaultOf(principal, request.Type, request.Body);
-        if ((refusal ?? RestoreGate.FaultOf(Cluster?.Topology, request)) is { } fault)
+        var refusal = Authorization.FaultOf(principal, request.Type, request.Body)
+            ?? RestoreGate.FaultOf(Cluster?.Topology, request);
+        Audit.OnRequest(principal, request.Type, request.Body, isRefused: refusal is not null);
+        if (refusal is { } fault)
         {
             if (fault.Code == KvError.Unauthorized) NoteRefusal(principal?.Origin ?? "an unknown caller", fault.Message);
             if (fault.Code == KvError.Unauthorized && principal is { Token: not null } && MayBeAllowed(principal, request))
@@ -259,7 +271,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             return;
         }
 
-        AuditLog.Write(_log, request);
+        AdministrationLog.Write(_log, request);
         if (RequestTypes.Find(request.Type)?.Server == RequestServer.Host) Serve(request);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
         else if (MembershipHandler.Takes(request.Type)) _membershipHandler.Handle(request);
@@ -360,6 +372,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _http?.DisposeAsync().AsTask().GetAwaiter().GetResult();
         Overview.Dispose();
         _secondTimer.Dispose();
+        Audit.Flush();
+        _auditWriter?.Dispose();
         _traces?.Dispose();
         _metrics.Dispose();
         _lock.Dispose();
@@ -372,6 +386,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private void Tick()
     {
         Activity.Sampler.Tick();
+        Audit.Tick();
         RecentTokens.Follow(Cluster?.Topology);
         CheckExpiries();
         if (Cluster?.Topology.Tokens is { } tokens) Activity.ReleaseLabels(tokens, TokenTimeMs);

@@ -2,6 +2,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Listeners.Audit;
 using KvStore.Daemon.Peers;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
@@ -59,6 +60,9 @@ internal interface IListenerHost
 
     /// <summary><see cref="Handle"/> notes the requests of clients here. The listeners note errors and etcd's calls.</summary>
     ClientActivity Activity { get; }
+
+    /// <summary><see cref="Handle"/> reports requests here. A listener reports what it authorizes.</summary>
+    AuditLog Audit { get; }
 
     /// <summary>Returns the <see cref="StatusReply.EtcdListen"/> that a member has last reported since this node's start.</summary>
     /// <returns>Null if this node still expects the report. Empty if the member is down, and has sent none.</returns>

@@ -343,7 +343,7 @@ public sealed record NewMember(string Name, string Address, ulong Incarnation)
 
     public uint Weight { get; init; } = 1;
 
-    /// <summary>The fingerprint of its invitation, or 0. It needs <see cref="FeatureLevel.SpentCredentials"/>.</summary>
+    /// <summary>The fingerprint of its invitation, or 0. See <see cref="FeatureLevel.SpentCredentials"/>.</summary>
     internal ulong Invitation { get; init; }
 
     internal void Encode(ref WireWriter writer)

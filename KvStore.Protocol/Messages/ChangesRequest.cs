@@ -107,6 +107,14 @@ public sealed record ChangesRequest
         return request;
     }
 
+    /// <inheritdoc cref="ScanRequest.PrefixIn"/>
+    internal static ReadOnlySpan<byte> PrefixIn(ReadOnlySpan<byte> body, out bool isKey)
+    {
+        var reader = new WireReader(body);
+        isKey = (reader.ReadBytes(1 + (2 * sizeof(ushort)) + sizeof(ulong) + sizeof(uint))[sizeof(ushort)] & 1) != 0;
+        return reader.ReadBytes16();
+    }
+
     /// <summary>Null if nothing is wrong.</summary>
     public RequestFault? Check()
     {

@@ -85,6 +85,15 @@ public sealed partial record ScanRequest
         return request;
     }
 
+    /// <summary>Reads only the prefix of an encoded request, and allocates nothing.</summary>
+    /// <exception cref="WireException">Truncated.</exception>
+    internal static ReadOnlySpan<byte> PrefixIn(ReadOnlySpan<byte> body, out bool keysOnly)
+    {
+        var reader = new WireReader(body);
+        keysOnly = (reader.ReadBytes(2 + (2 * sizeof(uint)))[1] & 1) != 0;
+        return reader.ReadBytes16();
+    }
+
     /// <summary>Checks the request against the contract's limits. Null if nothing is wrong.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public RequestFault? Check()

@@ -212,6 +212,9 @@ public sealed partial record StatusReply
     /// <summary>The bytes a second that it can take without a write stall. 0 means no limit.</summary>
     internal uint WriteRateLimit { get; init; }
 
+    /// <summary>A checksum of its setting audit.prefixes. 0 if it keeps no audit log.</summary>
+    internal uint AuditDigest { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -276,6 +279,7 @@ public sealed partial record StatusReply
         writer.List(Expiries, ExpiryWarning.Encode);
         writer.UInt32(WriteRateLimit);
         writer.List(RefusedTokens, static (ref element, name) => element.String(name));
+        writer.UInt32(AuditDigest);
         writer.Complete();
     }
 
@@ -343,6 +347,7 @@ public sealed partial record StatusReply
             Expiries = reader.ReadList(ExpiryWarning.Decode, ExpiryWarning.MaxCount),
             WriteRateLimit = reader.ReadUInt32(),
             RefusedTokens = reader.ReadList(static (ref element) => element.ReadString(), MaxRefusedTokens),
+            AuditDigest = reader.ReadUInt32(),
         };
     }
 }

@@ -145,7 +145,8 @@ internal sealed class SecretRotationTests
             what: "all nodes are up");
         host.Run($"kvctl history enable {{shop}}/; kvctl put {{shop}}/env/PLAIN {Plain}");
         host.Run("kvctl cluster ca > /root/ca.pem");
-        host.Run(@"kvctl token create page --role read --all-keys | sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");
+        host.Run(@"kvctl token create page --role read --all-keys "
+            + @"| sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");
         var token = host.Run("kvctl token create shop --prefix {shop}/rollout --read-prefix {shop}/env/");
         host.Install("/etc/kvd/tokens/shop", token, "600");
         host.Run($"cd /root\n{_page["identity.sh"]}");

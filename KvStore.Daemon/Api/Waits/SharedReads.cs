@@ -15,7 +15,7 @@ internal sealed class SharedReads : IDisposable
     /// <summary>The number of requests that wait.</summary>
     public int Waits => _reads.Values.Sum(read => read.Waits);
 
-    /// <summary>Returns whether the caller may read the records, and then counts its request.</summary>
+    /// <summary>Returns whether the caller may read the records, and then counts and audits its request.</summary>
     public static bool TryAuthorize(ApiRequest request, QueryId id)
     {
         using var body = new FrameBuffer();
@@ -24,6 +24,7 @@ internal sealed class SharedReads : IDisposable
         else new ScanRequest { Prefix = id.Prefix }.Encode(body);
         if (Authorization.FaultOf(request.Principal, type, body.Written) is not null) return false;
         if (request.Principal.Author is { } client) request.Node.Host.Activity.OnRequest(client, type, body.Written);
+        request.Node.Host.Audit.OnRequest(request.Principal, type, body.Written, isRefused: false);
         return true;
     }
 

@@ -26,7 +26,8 @@ internal sealed class TokenListCommand() : AdminCommand("list", "list tokens wit
         if (known.IsChangingKey) context.Say("The old cluster key is still valid: 'sudo kvctl cluster rotate-key --finish' retires it.");
         if (!known.IsSecured)
             context.Say("This cluster is open: any client that reaches a node can read and write. See docs/how-to/secure.md#secure-an-open-cluster.");
-        else if (known.Tokens.Count == 0) context.Say("There are no tokens yet: 'sudo kvctl token create NAME --prefix PREFIX' creates one.");
+        else if (known.Tokens.Count == 0)
+            context.Say("There are no tokens yet: 'sudo kvctl token create NAME --prefix PREFIX' creates one.");
         return ExitCode.Done;
     }
 }

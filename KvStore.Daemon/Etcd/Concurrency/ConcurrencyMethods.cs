@@ -68,7 +68,7 @@ internal static class ConcurrencyMethods
             async Task SendAsync(LeaderResponse response)
             {
                 if (response.Kv is null || response.Kv.Equals(sent)) return;
-                if (!EtcdAccess.MayRead(exchange, EtcdKeys.RangeOf(response.Kv.Key.Span))) throw EtcdException.PermissionDenied;
+                if (!node.Access.MayWatch(exchange, EtcdKeys.RangeOf(response.Kv.Key.Span))) throw EtcdException.PermissionDenied;
                 sent = response.Kv;
                 await exchange.WriteAsync(response);
                 await exchange.FlushAsync();

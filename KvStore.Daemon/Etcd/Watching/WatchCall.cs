@@ -37,7 +37,7 @@ internal sealed class WatchCall(EtcdBackend node, EtcdExchange exchange) : IWatc
 {
     public bool EndsWithLastWatch => exchange.EndsWithLastWatch;
 
-    public bool MayRead(KeyRange keys) => EtcdAccess.MayRead(exchange, keys);
+    public bool MayRead(KeyRange keys) => node.Access.MayWatch(exchange, keys);
 
     public bool IsHidden(HistoryChange change) => EtcdAccess.IsHidden(exchange, change);
 

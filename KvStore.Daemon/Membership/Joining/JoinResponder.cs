@@ -125,7 +125,7 @@ internal sealed class JoinResponder(
         if (known is null)
             return await AddAsync(
                 lifecycle.Node ?? throw new KvException(KvError.Starting, $"{name} is starting"),
-                cluster.Topology, application, UnspentInvitationOf(application, cluster));
+                cluster.Topology, application, UnspentInvitationOf(application, cluster, by));
 
         // Incarnations are public, so the holder of a used invitation could pose as a member to get the secret.
         if (by == Identity.Joining && !Invitation.IsPermanent(application.Proof.Span))
@@ -140,14 +140,18 @@ internal sealed class JoinResponder(
 
     /// <summary>Returns the fingerprint that the join of a new node spends, or 0 if it spends none.</summary>
     /// <exception cref="KvException">The invitation is used, or is that of the bootstrap.</exception>
-    private static ulong UnspentInvitationOf(JoinApplication application, ClusterFile cluster)
+    private static ulong UnspentInvitationOf(JoinApplication application, ClusterFile cluster, Identity by)
     {
         var topology = cluster.Topology;
         var proof = application.Proof.Span;
         if (topology.Level.Number < FeatureLevel.SpentCredentials || Invitation.IsPermanent(proof)) return 0;
+        var fingerprint = Invitation.FingerprintOf(proof, cluster.Secret.Span);
+
+        // A member that this topology lacks asks for the cluster file so. It has reached no node, and is not added.
+        if (fingerprint is null && by != Identity.Joining && application.Reached.Count == 0) return 0;
         if (topology.CancelledJoins.Contains(application.Incarnation))
             throw new KvException(Change.JoinCancelled, Change.CancellationOf(application.Name));
-        return Invitation.FingerprintOf(proof, cluster.Secret.Span) is { } single && !topology.Spent.Has(single)
+        return fingerprint is { } single && !topology.Spent.Has(single)
             ? single
             : throw new KvException(KvError.Unauthorized, Change.InvitationSpent);
     }

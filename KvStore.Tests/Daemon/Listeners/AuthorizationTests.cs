@@ -49,10 +49,11 @@ internal sealed partial class AuthorizationTests
     {
         var prefix = BytesOf(text);
         var poll = new ChangesRequest { Prefix = prefix, PartitionCount = 16, Watcher = 1, Positions = [] };
+        var outline = new KeyHistoryRequest(HistoryScope.Prefix, prefix) { OmitsValues = true };
         (FrameType, byte[])[] requests =
         [
             (FrameType.Changes, RandomMessages.Bytes(poll.Encode)),
-            (FrameType.KeyHistory, RandomMessages.Bytes(new KeyHistoryRequest(HistoryScope.Prefix, prefix).Encode)),
+            (FrameType.KeyHistory, RandomMessages.Bytes(outline.Encode)),
             (FrameType.Sizes, RandomMessages.Bytes(new SizesRequest(0, prefix).Encode)),
         ];
 
@@ -119,7 +120,21 @@ internal sealed partial class AuthorizationTests
     public void History_needs_one_prefix_with_the_whole_range(string start, string end, bool isAllowed)
     {
         var request = new HistoryRequest(new KeyRange(Encoding.UTF8.GetBytes(start), Encoding.UTF8.GetBytes(end)), 1);
-        (RefusalOf((FrameType.History, RandomMessages.Bytes(request.Encode)), AccessRole.Read, "{etcd}a/") == "").ShouldBe(isAllowed);
+        (RefusalOf((FrameType.History, RandomMessages.Bytes(request.Encode)), AccessRole.Write, "{etcd}a/") == "").ShouldBe(isAllowed);
+    }
+
+    [Test]
+    public void A_reader_gets_no_history_with_values([Values] bool omitsValues)
+    {
+        var allowed = Enum.GetValues<HistoryScope>().Where(scope =>
+        {
+            var request = new KeyHistoryRequest(scope, BytesOf("shop/")) { OmitsValues = omitsValues };
+            var body = RandomMessages.Bytes(request.Encode);
+            return RefusalOf((FrameType.KeyHistory, body), AccessRole.Read, "shop/") == "";
+        });
+        allowed.ShouldBe(omitsValues
+            ? [HistoryScope.Key, HistoryScope.Prefix, HistoryScope.Deleted, HistoryScope.Policies]
+            : [HistoryScope.Policies]);
     }
 
     [Test]

@@ -5,6 +5,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Audit;
 using KvStore.Daemon.Peers;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
@@ -19,6 +20,8 @@ namespace KvStore.Tests.Daemon.Listeners;
 internal sealed class StubHost : IListenerHost
 {
     public ClientActivity Activity { get; } = new(new SystemClock());
+
+    public AuditLog Audit { get; } = new(new AuditedPrefixes([]), "n1", new SystemClock(), _ => false);
 
     private readonly byte[] _clusterSecret;
 

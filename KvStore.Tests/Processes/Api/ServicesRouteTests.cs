@@ -79,7 +79,8 @@ internal sealed class ServicesRouteTests
     {
         foreach (var name in (string[])["fleet1", "fleet2"])
         {
-            await using var fleet = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", name, "--all-keys").Trim());
+            await using var fleet =
+                await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", name, "--all-keys").Trim());
             foreach (var ids in Enumerable.Range(0, 2_500).Chunk(50))
                 await Task.WhenAll(ids.Select(id => SendAsync(fleet, ReportOf(id))));
         }

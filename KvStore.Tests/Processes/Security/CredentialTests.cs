@@ -54,8 +54,8 @@ internal sealed class CredentialTests
         var escaped = Uri.EscapeDataString(key);
         foreach (var target in (string[])[$"history/{escaped}?", $"history?prefix={escaped}&", $"undo?key={escaped}&"])
             (await http.SendAsync($"GET /v1/{target}timeout=30s")).Expect(403);
-        var outline = (await http.SendAsync($"GET /v1/history/{escaped}?keys_only")).Expect(200);
-        outline.Lines.Length.ShouldBe(2);
+        var outline = await http.SendAsync($"GET /v1/history/{escaped}?keys_only", null, "Kvd-Manual: true");
+        outline.Expect(200).Lines.Length.ShouldBe(2);
         outline.Text.ShouldNotContain(Deleted);
     }
 

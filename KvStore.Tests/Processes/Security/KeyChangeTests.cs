@@ -116,7 +116,8 @@ internal sealed class KeyChangeTests
     {
         using var cluster = new KvdCluster(ClusterOptions.Failover).With("shop/1", "book");
         var asked = cluster.Nodes[1];
-        Kvctl.Run(asked.LocalSocket, "token", "create", "shop", "--all-keys").Error.ShouldContain("begin with 'sudo kvctl token create anybody --all-keys'");
+        Kvctl.Run(asked.LocalSocket, "token", "create", "shop", "--all-keys").Error
+            .ShouldContain("begin with 'sudo kvctl token create anybody --all-keys'");
         Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("The cluster is open");
         await using var load = new Writing(await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [asked.Endpoint] }));
         cluster.Nodes[away].Stop();

@@ -188,7 +188,7 @@ internal sealed class TokenRightsTests
         _cluster.Done("snapshot", "save", file);
         Run("token revoke shown");
         ErrorOf($"snapshot restore {file} --only-token shown").ReplaceLineEndings(" ")
-            .ShouldContain("write s/ and read e/");
+            .ShouldMatch("write.* s/.* read.* e/");
 
         string ErrorOf(string command) => _cluster.Operate(command.Split(' ')).Error;
     }

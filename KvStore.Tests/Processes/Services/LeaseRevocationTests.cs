@@ -20,7 +20,8 @@ internal sealed class LeaseRevocationTests
             (await http.PostAsync(new Uri($"http://127.0.0.1:{cluster.ApiPorts[node]}/v1/leases/a?ttl=1h"), null)).EnsureSuccessStatusCode();
         }
 
-        using var other = BackgroundProcess.Kvctl(cluster.OutputOf("token", "create", "billing", "--all-keys"), "lock", "b", "--", "sh", "-c", "echo held; cat");
+        using var other = BackgroundProcess.Kvctl(
+            cluster.OutputOf("token", "create", "billing", "--all-keys"), "lock", "b", "--", "sh", "-c", "echo held; cat");
         other.Prints("held");
         var socket = cluster.Nodes[0].LocalSocket;
         foreach (var unset in (string[][])[[], [""], ["--owner", ""], ["", "--owner", "shop"]])

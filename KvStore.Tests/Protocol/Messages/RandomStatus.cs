@@ -56,6 +56,7 @@ internal static class RandomStatus
         WriteRateLimit = U16(r),
         IsOverloaded = U16(r) % 2 == 0,
         Expiries = [new ExpiryWarning($"what {U16(r)}", $"advice {U16(r)}")],
+        AuditDigest = U16(r),
         RefusedTokens = [$"token{U16(r)}"],
         FreeBytes = U64(r),
         ReserveBytes = U64(r),

@@ -26,7 +26,8 @@ internal sealed class Tenants(Checks checks, KvdCluster cluster, Credentials hea
         new Target(cluster.Nodes[n % cluster.Nodes.Count], heavy) { Host = IPAddress.Parse($"127.0.0.{n + 2}") });
 
     public static async Task<Tenants> CreateAsync(Checks checks, KvdCluster cluster, CancellationToken stop) => new(
-        checks, cluster, ConnectionString.Parse(cluster.OutputOf("token", "create", Target.TokenName, "--all-keys")).Credentials,
+        checks, cluster,
+        ConnectionString.Parse(cluster.OutputOf("token", "create", Target.TokenName, "--all-keys")).Credentials,
         await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "light", "--all-keys"), stop));
 
     /// <summary>Runs the heavy load beside the light client, and checks that client and the nodes' memory.</summary>

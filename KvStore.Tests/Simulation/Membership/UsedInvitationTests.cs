@@ -21,6 +21,8 @@ internal sealed class UsedInvitationTests
         foreach (var host in hosts[1..3]) cluster.BodyOf(host.Join(invitation));
         ShouldReach(cluster, 3);
 
+        cluster.Await(hosts[3].Join(invitation));
+        cluster.World.RunUntil(() => cluster.Topology.Members.Length > 3, 20 * Second).ShouldBeFalse(cluster.Told);
         cluster.Await(hosts[3].Join(invitation)).Error.ShouldNotBeNull().Message.ShouldContain(Spent);
         cluster.BodyOf(hosts[2].Join(invitation));
     }

@@ -31,6 +31,7 @@ internal static class Diagnosis
         if (UpgradeNews.HaltOf(cluster) is { } halt) yield return new(halt.What, halt.Advice);
         foreach (var finding in OfBackups(cluster, now)) yield return finding;
         foreach (var refused in RefusedToken.Of(cluster)) yield return new(refused, RefusedToken.Advice);
+        if (OfAudit(cluster) is { } audit) yield return audit;
         foreach (var expiry in cluster.Expiries) yield return new(expiry.What, expiry.Advice);
         foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
         foreach (var member in cluster.Members.Where(member => member.Findings.Contains(MemberHealth.SlowerDisk)))
@@ -130,6 +131,19 @@ internal static class Diagnosis
             yield return new(
                 $"kvd may open only {HumanText.Count(node.MaxFiles)} files, and so accepts fewer clients",
                 $"Run 'sudo systemctl edit {host.Unit}', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
+    }
+
+    private static DoctorFinding? OfAudit(ClusterHealth cluster)
+    {
+        var alike = cluster.Members.Where(member => member.Status is not null)
+            .GroupBy(member => member.Status!.AuditDigest, member => member.Member.Name).ToList();
+        if (alike.Count < 2) return null;
+        var values = alike.Select((nodes, at) =>
+            $"{(nodes.Key == 0 ? "none" : alike[..at].Exists(other => other.Key != 0) ? "another" : "one value")} "
+            + $"on {Spoken.And(nodes)}");
+        return new(
+            $"audit.prefixes differs, so the audit log misses accesses: {string.Join("; ", values)}",
+            "Give all nodes the same value, and restart them. 'sudo kvd check-config' shows that of a host.");
     }
 
     private static IEnumerable<DoctorFinding> OfBackups(ClusterHealth cluster, DateTimeOffset now)

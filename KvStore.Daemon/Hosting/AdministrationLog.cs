@@ -6,8 +6,8 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>Logs who asks for an administrative change. The nodes that apply the change do not know its author.</summary>
-internal static class AuditLog
+/// <summary>Logs who asks for an administrative change. The nodes that apply it do not know its author.</summary>
+internal static class AdministrationLog
 {
     public static void Write(ILogger log, in RequestFrame request)
     {
@@ -29,11 +29,15 @@ internal static class AuditLog
         FrameType.PurgeHistory => $"purge the history of '{EscapedText.Shortened(KeyText.Display(body))}'",
         FrameType.Init => "bootstrap a cluster",
         FrameType.Join => "join a cluster",
-        FrameType.Invite => InviteRequest.Decode(body).Replaced is { Length: > 0 } old ? $"replace {Text(old)}" : "invite a node",
+        FrameType.Invite => InviteRequest.Decode(body).Replaced is { Length: > 0 } old
+            ? $"replace {Text(old)}"
+            : "invite a node",
         FrameType.Recover => RecoverRequest.Decode(body) is { IsPlan: false } recovery
             ? $"force a recovery without {Text(string.Join(", ", recovery.Lost))}"
             : null,
-        FrameType.ChangeKey => ChangeKeyRequest.Decode(body).EndsOlder ? "retire the old cluster key" : "rotate the cluster key",
+        FrameType.ChangeKey => ChangeKeyRequest.Decode(body).EndsOlder
+            ? "retire the old cluster key"
+            : "rotate the cluster key",
         _ => null,
     };
 
@@ -57,7 +61,8 @@ internal static class AuditLog
         _ => null,
     };
 
-    private static string KeysOf(ReadOnlyMemory<byte> prefix) => prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix.Span)}'";
+    private static string KeysOf(ReadOnlyMemory<byte> prefix) =>
+        prefix.IsEmpty ? "all keys" : $"'{KeyText.Display(prefix.Span)}'";
 
     private static string NameOf(string token) =>
         AccessToken.FaultOfName(token) is null ? token : "with an invalid name";
