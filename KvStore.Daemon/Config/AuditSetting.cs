@@ -1,5 +1,6 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
 using System.Text;
-using KvStore.Protocol.Checksums;
 
 namespace KvStore.Daemon.Config;
 
@@ -15,8 +16,8 @@ internal sealed record AuditSetting(IReadOnlyList<byte[]> Prefixes)
     public static AuditSetting Off { get; } = new([]);
 
     /// <summary>It is equal on nodes that audit the same keys, and 0 if a node audits none.</summary>
-    public uint Digest => Prefixes.Count == 0 ? 0
-        : Crc32C.Of([.. Prefixes.SelectMany(prefix => prefix.Append((byte)','))]) | 1;
+    public uint Digest => Prefixes.Count == 0 ? 0 : 1 | BinaryPrimitives.ReadUInt32LittleEndian(
+        SHA256.HashData([.. Prefixes.SelectMany(prefix => prefix.Append((byte)','))]));
 
     /// <summary>It refuses patterns and quotes, because such a prefix would silently match no key.</summary>
     /// <exception cref="ConfigException">The value is invalid.</exception>

@@ -127,7 +127,7 @@ internal sealed class AuditLog(AuditedPrefixes audited, string node, IClock cloc
                 break;
             default:
                 // A request that is not listed above may reach any key.
-                if (RequestTypes.Find(type) is { Server: RequestServer.Coordinator })
+                if (RequestTypes.Find(type) is { Server: not (RequestServer.Host or RequestServer.Membership) })
                     Add(request, $"{type}".ToLowerInvariant(), [], isPrefix: true);
                 break;
         }
