@@ -363,7 +363,7 @@ public sealed record NewMember(string Name, string Address, ulong Incarnation)
         {
             Zone = zone,
             Weight = weight,
-            Invitation = reader.Remaining == 0 ? 0 : reader.ReadUInt64(),
+            Invitation = reader.Remaining < sizeof(ulong) ? 0 : reader.ReadUInt64(),
         };
     }
 }

@@ -175,7 +175,7 @@ _kvctl() {
         'snapshot copy') words='--keep --track --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot auto') words='--keep --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token') words='create derive list update rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token create') words='--role --prefix --read-prefix --expires --secret-file --if-absent --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token create') words='--role --prefix --read-prefix --all-keys --expires --secret-file --if-absent --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token update') words='--role --prefix --read-prefix --add-prefix --add-read-prefix --no-read-prefix --all-keys --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -1000,8 +1000,8 @@ _kvctl() {
         'snapshot restore') offers=(
             '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--merge:restore into a cluster that has data\: add the missing keys, and keep the existing ones'
-            '--tokens:with --merge\: also add the missing tokens, even those that were revoked since'
-            '--only-token:restore only this token, even if it was revoked, and no keys'
+            '--tokens:with --merge\: also add the missing tokens, except those that this cluster has revoked'
+            '--only-token:restore only this token, unless this cluster has revoked it, and no keys'
             '--key:restore only this key; needs --merge or --overwrite'
             '--prefix:restore only keys with this prefix; needs --merge or --overwrite'
             '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
@@ -1088,6 +1088,7 @@ _kvctl() {
             '--role:monitor (status only), read, write (default), or backup (read, and save snapshots)'
             '--prefix:restrict the token to keys with this prefix; may be repeated'
             '--read-prefix:with --prefix\: also let the token read keys with this prefix; may be repeated'
+            '--all-keys:let the role apply to every key'
             '--expires:expire the token after this duration'
             '--secret-file:derive the token'\''s secret from NAME and this file, such as the output of '\''kvctl cluster new-secret'\'', instead of choosing it randomly'
             '--if-absent:succeed without a change if the token exists with these rights'
