@@ -154,7 +154,8 @@ internal sealed class EtcdAccessTests
         using var outside = await _cluster.Etcd().LogInAsync("outside", _cluster.Secret("outside", "--prefix", "theirs/"));
         using var monitor = await _cluster.Etcd().LogInAsync("monitor", _cluster.Secret("monitor", "--role", "monitor"));
         using var backup = await _cluster.Etcd().LogInAsync("backup", _cluster.Secret("backup", "--role", "backup"));
-        (await reader.GetAsync("theirs/k", _past)).ShouldBe("old secret");
+        (await reader.GetAsync("theirs/k")).ShouldBe(await _all.GetAsync("theirs/k"));
+        (await RefusalOf(reader.GetAsync("theirs/k", _past))).ShouldEndWith("has been compacted");
         foreach (var etcd in (EtcdClient[])[reader, outside, monitor, backup])
         {
             (await RefusalOf(etcd.PutAsync("theirs/k"))).ShouldBe(Denied);

@@ -96,6 +96,9 @@ public sealed class BootstrapTests
         // A second node with the same name is refused, and stays free to join elsewhere.
         using var fifth = new KvdProcess("n4", Path.Combine(nodes[3].DataDirectory, "other"));
         fifth.Start();
+        Refusal(fifth, invitation).ShouldContain("has admitted all the nodes");
+        invitation = Kvctl.Run(nodes[1].LocalSocket, "cluster", "invite", "--json").Json
+            .GetProperty("invitation").GetString()!;
         Refusal(fifth, invitation).ShouldContain("kvctl cluster replace n4");
         File.Exists(Path.Combine(fifth.DataDirectory, "cluster.pending")).ShouldBeFalse();
     });
