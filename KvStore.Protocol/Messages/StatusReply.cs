@@ -216,6 +216,9 @@ public sealed partial record StatusReply
     /// <summary>For how long it gives no vote after it has echoed a claim. It is fixed for a <see cref="BootId"/>.</summary>
     internal ushort PromiseMs { get; init; }
 
+    /// <summary>A checksum of its setting audit.prefixes. 0 if it keeps no audit log.</summary>
+    internal uint AuditDigest { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -281,6 +284,7 @@ public sealed partial record StatusReply
         writer.UInt32(WriteRateLimit);
         writer.List(RefusedTokens, static (ref element, name) => element.String(name));
         writer.UInt16(PromiseMs);
+        writer.UInt32(AuditDigest);
         writer.Complete();
     }
 
@@ -349,6 +353,7 @@ public sealed partial record StatusReply
             WriteRateLimit = reader.ReadUInt32(),
             RefusedTokens = reader.ReadList(static (ref element) => element.ReadString(), MaxRefusedTokens),
             PromiseMs = reader.ReadUInt16(),
+            AuditDigest = reader.ReadUInt32(),
         };
     }
 }

@@ -96,6 +96,9 @@ public sealed class BootstrapTests
         // A second node with the same name is refused, and stays free to join elsewhere.
         using var fifth = new KvdProcess("n4", Path.Combine(nodes[3].DataDirectory, "other"));
         fifth.Start();
+        Refusal(fifth, invitation).ShouldContain("has admitted all the nodes");
+        invitation = Kvctl.Run(nodes[1].LocalSocket, "cluster", "invite", "--json").Json
+            .GetProperty("invitation").GetString()!;
         Refusal(fifth, invitation).ShouldContain("kvctl cluster replace n4");
         File.Exists(Path.Combine(fifth.DataDirectory, "cluster.pending")).ShouldBeFalse();
     });
@@ -202,10 +205,10 @@ public sealed class BootstrapTests
             .Json.GetProperty("invitation").GetString()!;
 
     private static ProcessResult Join(KvdProcess node, string invitation, params string[] options) =>
-        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
+        Eventually.Holds(() => Kvctl.Join(node.LocalSocket, invitation, options), r => r.ExitCode == 0);
 
     private static string Refusal(KvdProcess node, string invitation) =>
-        Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
+        Eventually.Holds(() => Kvctl.Join(node.LocalSocket, invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
             .Error;
 
     private static void WithNodes(Action<List<KvdProcess>> run) => WithNodes(3, run);
