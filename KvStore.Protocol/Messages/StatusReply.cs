@@ -61,7 +61,7 @@ public enum NodeState : byte
 /// list of strings: the members for which an upgrade waits, list of <see cref="PartitionSize"/>,
 /// list of <see cref="RebuildNote"/>, <see cref="CopyReport"/>, string its setting node.zone, u32 stale replicas,
 /// u8 1 = it is overloaded, list of <see cref="ExpiryWarning"/>, u32 limit of its write rate,
-/// list of strings: the tokens that it has refused, u16 ms of its promises
+/// list of strings: the tokens that it has refused, u16 ms of its promises, u32 digest of its audit prefixes
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
