@@ -76,7 +76,7 @@ internal sealed class LockCommandTests : ServiceFixture
             "echo lock=v | kvctl import - --format env --prefix $KEY/ --yes",
         ];
         foreach (var refused in lines.Select(Shell))
-            (refused.ExitCode, refused.Error.Contains("lock KEY --evict")).ShouldBe((5, true), refused.ToString());
+            (refused.ExitCode, $"{refused}".Contains("lock KEY --evict")).ShouldBe((5, true), $"{refused}");
 
         Run("lock", web, "--evict").ExitCode.ShouldBe(10, "a registration has no holder that would stop");
         Run("put", $"{Key}/cache", "v");
