@@ -69,6 +69,12 @@ internal static class AccessChange
         return new ChangeResult(topology.Next(topology.Members, tokens: tokens), Operation: null);
     }
 
+    public static ChangeResult KeepSpent(Topology topology, IReadOnlyList<ulong> spent)
+    {
+        Transition.RequireLevel(topology, FeatureLevel.SpentCredentials, "the revocations of a snapshot");
+        return new ChangeResult(topology.WithSpent(spent).Next(topology.Members), Operation: null);
+    }
+
     public static ChangeResult Revoke(Topology topology, string name)
     {
         var others = topology.Tokens?.RemoveAll(token => token.Name == name);

@@ -15,7 +15,8 @@ public static class Change
     /// <summary>The code by which a waiting node recognizes that its join was cancelled.</summary>
     internal const KvError JoinCancelled = KvError.ConditionFailed;
 
-    internal const string InvitationSpent = "this invitation has admitted all the nodes that it was made for. "
+    internal const string InvitationSpent =
+        "this invitation has admitted all the nodes that it was made for, or is from before the upgrade to 0.8. "
         + "For another one, type 'sudo kvctl cluster invite' or 'sudo kvctl cluster replace NODE' on a member";
 
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
@@ -37,6 +38,7 @@ public static class Change
         ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span, view.NowMs),
         ChangeRequest.UpdateToken update => AccessChange.Update(topology, update.Seen, update.Wanted, view.NowMs),
         ChangeRequest.Revoke revoke => AccessChange.Revoke(topology, revoke.Token),
+        ChangeRequest.KeepSpent keep => AccessChange.KeepSpent(topology, keep.Spent),
         ChangeRequest.ChangeSecrets change => AccessChange.ChangeSecrets(topology, change, view),
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
         ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, view), Operation: null),

@@ -11,8 +11,7 @@ namespace KvStore.Core.Ring;
 /// <param name="Fingerprints">The oldest first.</param>
 internal sealed record SpentCredentials(ImmutableArray<ulong> Fingerprints)
 {
-    /// <summary>They take 64 KiB. Beyond this number, the oldest are forgotten.</summary>
-    public const int MaxCount = 8_192;
+    public const int MaxCount = Protocol.Messages.Fingerprints.MaxCount;
 
     public static SpentCredentials None { get; } = new([]);
 

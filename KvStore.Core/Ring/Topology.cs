@@ -253,11 +253,11 @@ public sealed class Topology
         return same;
     }
 
-    /// <summary>The same version, in which an invitation is spent, as a step towards the next version.</summary>
-    internal Topology WithSpent(ulong invitation)
+    /// <summary>The same version, in which further credentials are spent, as a step towards the next version.</summary>
+    internal Topology WithSpent(params IEnumerable<ulong> fingerprints)
     {
         var same = (Topology)MemberwiseClone();
-        same._spent = Spent.With([invitation]);
+        same._spent = Spent.With(fingerprints);
         return same;
     }
 

@@ -108,10 +108,7 @@ internal static class TopologyCodec
 
         if (!topology.Spent.Fingerprints.IsEmpty)
         {
-            AddField(document, SpentTag, (ref WireWriter field) =>
-            {
-                foreach (var fingerprint in topology.Spent.Fingerprints) field.UInt64(fingerprint);
-            });
+            AddField(document, SpentTag, (ref field) => Fingerprints.Write(ref field, topology.Spent.Fingerprints));
         }
 
         document.Write(topology.LaterFields.Span);
@@ -285,12 +282,7 @@ internal static class TopologyCodec
     private static (NodeId Node, byte Team, Absence Absence) ReadRole(ref WireReader element) =>
         (new NodeId(element.ReadUInt16()), element.ReadUInt8(), new Absence(element.ReadBool(), element.ReadUInt64(), element.ReadUInt8()));
 
-    private static SpentCredentials ReadSpent(ref WireReader field)
-    {
-        var fingerprints = new ulong[Math.Min(field.Remaining / sizeof(ulong), SpentCredentials.MaxCount)];
-        for (var i = 0; i < fingerprints.Length; i++) fingerprints[i] = field.ReadUInt64();
-        return new SpentCredentials([.. fingerprints]);
-    }
+    private static SpentCredentials ReadSpent(ref WireReader field) => new([.. Fingerprints.Read(ref field)]);
 
     private static NodeId[] ReadNodes(ref WireReader field)
     {

@@ -44,6 +44,7 @@ internal static class AdministrationLog
     private static string? ActionOf(ChangeRequest change) => change switch
     {
         ChangeRequest.Admit admit => $"create or change the token {NameOf(admit.Token.Name)}",
+        ChangeRequest.KeepSpent => "take over the revocations of a snapshot",
         ChangeRequest.UpdateToken update => $"change the rights of the token {NameOf(update.Seen.Name)}",
         ChangeRequest.Revoke revoke => $"revoke the token {NameOf(revoke.Token)}",
         ChangeRequest.EnableHistory enable => $"enable or change the history of {KeysOf(enable.Prefix)}",

@@ -78,6 +78,9 @@ public abstract record ChangeRequest
     /// <summary>A token is revoked.</summary>
     public sealed record Revoke(string Token) : ChangeRequest;
 
+    /// <summary>Takes over the revocations of a snapshot's cluster.</summary>
+    internal sealed record KeepSpent(IReadOnlyList<ulong> Spent) : ChangeRequest;
+
     /// <summary>The cluster's secrets from now on, the newest last. One of them must be a current one. A member sends this for an operator.</summary>
     public sealed record ChangeSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Secrets, bool IsOldForClients) : ChangeRequest;
 
@@ -159,6 +162,7 @@ public abstract record ChangeRequest
             Return => 22,
             Rearrange => 23,
             UpdateToken => 24,
+            KeepSpent => 26,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -203,6 +207,9 @@ public abstract record ChangeRequest
                 break;
             case UpdateToken update:
                 writer.List<AccessToken>([update.Seen, update.Wanted], AccessToken.EncodeWhole);
+                break;
+            case KeepSpent keep:
+                Fingerprints.Write(ref writer, keep.Spent);
                 break;
             case Revoke revoke:
                 writer.String(revoke.Token);
@@ -261,6 +268,7 @@ public abstract record ChangeRequest
             11 => new Forget(reader.ReadUInt16()),
             12 => ReadAdmit(ref reader),
             25 => WithReadPrefixes(ReadAdmit(ref reader), ref reader),
+            26 => new KeepSpent(Fingerprints.Read(ref reader)),
             13 => new Revoke(reader.ReadString()),
             ChangeSecretsKind when reader.ReadBool() is var isOld =>
                 new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),

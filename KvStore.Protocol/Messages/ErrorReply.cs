@@ -36,8 +36,8 @@ public readonly record struct MissingNode(ushort Node, string Reason)
 public sealed record ErrorReply
 {
     /// <summary>The advice for a write that would break a held lock.</summary>
-    internal const string HeldLockAdvice = "'kvctl lock KEY --evict' ends it safely. "
-        + "Its holder may write the key with --if-held, or with the lock's check in the batch";
+    internal const string HeldLockAdvice = "'kvctl lock KEY --evict' ends it safely, when its holder stops or its TTL "
+        + "is over. If the holder is gone for good, 'kvctl leases KEY --revoke --force' ends it at once";
 
     private const int MaxTextChars = 1000;
 

@@ -9,7 +9,8 @@ namespace KvStore.Protocol.Messages;
 /// <code>
 /// u8 flags (1 the cluster is secured, 2 it changes its key, 4 it has revoked the token anybody),
 /// list of <see cref="AccessToken"/>,
-/// list of the tokens with which clients are connected, each: string name, u32 connections, u32 those that use the older secret or key
+/// list of the tokens with which clients are connected, each: string name, u32 connections, u32 those that use the older secret or key,
+/// u64 time, <see cref="Fingerprints"/>
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -26,6 +27,9 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     internal bool HasRevokedAnybody { get; init; }
 
     public IReadOnlyList<TokenUse> Uses { get; init; } = [];
+
+    /// <summary>The fingerprints of the secrets and invitations that the cluster accepts no more.</summary>
+    internal IReadOnlyList<ulong> Spent { get; init; } = [];
 
     /// <summary>The time by which the node judges the expiry of tokens, since the Unix epoch. 0 if it does not say.</summary>
     internal ulong TimeMs { get; init; }
@@ -44,6 +48,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
             element.UInt32(use.Outdated);
         });
         writer.UInt64(TimeMs);
+        Fingerprints.Write(ref writer, Spent);
         writer.Complete();
     }
 
@@ -60,6 +65,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
             Uses = reader.ReadList(
                 static (ref WireReader element) => new TokenUse(element.ReadString(), element.ReadUInt32(), element.ReadUInt32()), AccessToken.Most),
             TimeMs = reader.ReadUInt64(),
+            Spent = Fingerprints.Read(ref reader),
         };
     }
 }

@@ -68,7 +68,8 @@ internal static class Kvctl
     public static ProcessResult Run(string endpoints, params string[] arguments) => RunWithInput(endpoints, null, arguments);
 
     public static ProcessResult RunWithInput(string endpoints, byte[]? input, params string[] arguments) =>
-        (IsSecret(endpoints)
+        IsSecret(endpoints) && arguments is ["token" or "cluster", ..] ? RunWithFile(endpoints, input, arguments)
+        : (IsSecret(endpoints)
             ? new ProcessRunner(KvdBinary.Ctl, arguments) { Input = input, Variables = { [Variable] = endpoints } }
             : new ProcessRunner(KvdBinary.Ctl, ["--endpoints", endpoints, .. arguments]) { Input = input }).Run();
 
@@ -79,6 +80,21 @@ internal static class Kvctl
     /// <summary>Returns the words with which a <see cref="BackgroundProcess"/> runs kvctl.</summary>
     public static string[] At(string endpoints) =>
         IsSecret(endpoints) ? [$"{Variable}={endpoints}", "kvctl"] : ["kvctl", "--endpoints", endpoints];
+
+    /// <summary>A local command takes a connection string only from a file.</summary>
+    private static ProcessResult RunWithFile(string connection, byte[]? input, string[] arguments)
+    {
+        var file = System.IO.Path.GetTempFileName();
+        try
+        {
+            File.WriteAllText(file, connection);
+            return new ProcessRunner(KvdBinary.Ctl, ["--token-file", file, .. arguments]) { Input = input }.Run();
+        }
+        finally
+        {
+            File.Delete(file);
+        }
+    }
 
     /// <summary>kvctl takes no connection string as an argument.</summary>
     private static bool IsSecret(string endpoints) =>

@@ -95,6 +95,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
             var result = await restore.RestoreRecordsAsync();
             if (replacesAll) await restore.RestorePoliciesAsync();
             result = result with { Tokens = await restore.RestoreTokensAsync(withTokens) };
+            if (withTokens || !merges) await restore.RestoreRevocationsAsync();
             if (replacesAll) await restore.MarkAsync(isRunning: false);
             isFinished = true;
             context.Print(result.Json(), result.Text());

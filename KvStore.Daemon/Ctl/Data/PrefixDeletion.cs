@@ -34,7 +34,7 @@ internal sealed class PrefixDeletion(byte[] prefix, WriteMode mode, CtlContext c
             if (_firstLock is null) return ExitCode.Done;
             var more = _locks > 1 ? $" and {HumanText.Count(_locks - 1)} more" : "";
             context.Say($"kvctl: kept the held lock '{KeyText.Display(_firstLock)}'{more}. "
-                + "'kvctl lock KEY --evict' ends a lock safely");
+                + ErrorReply.HeldLockAdvice);
             return ExitCode.Partial;
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException)

@@ -37,8 +37,7 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
     {
         // One page is of one moment, and needs no feed.
         var first = await PageAsync(request, cancellation).ConfigureAwait(false);
-        if (first.More && !(first.Detached && MayBeStale(request))
-            && await TryListAsync([request], cancellation).ConfigureAwait(false) is [var records])
+        if (first.More && await TryListAsync([request], cancellation).ConfigureAwait(false) is [var records])
         {
             foreach (var page in PagesOf(records)) yield return page;
             yield break;
@@ -56,6 +55,11 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
         IReadOnlyList<ScanRequest> ranges, CancellationToken cancellation)
     {
         if (!ranges.All(MayBeStale)) return await RunAsync(ranges, Retry, cancellation).ConfigureAwait(false);
+
+        // A listing would wait for its whole timeout, and a page notices an outage at once.
+        var probe = ranges[0] with { Consistency = ReadConsistency.Local, KeysOnly = true, LimitRecords = 1 };
+        if ((await PageAsync(probe, cancellation).ConfigureAwait(false)).Achieved == ReadConsistency.Nearest)
+            return null;
         try
         {
             return await RunAsync(ranges, (step, _) => step(), cancellation).ConfigureAwait(false);
@@ -75,8 +79,7 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
         IReadOnlyList<ScanRequest> ranges, CancellationToken cancellation) =>
         RunAsync(ranges, Retry, cancellation);
 
-    private static bool MayBeStale(ScanRequest request) =>
-        request.Consistency is ReadConsistency.Local or ReadConsistency.Nearest;
+    private static bool MayBeStale(ScanRequest request) => request.Consistency.MayBeStale();
 
     private static IEnumerable<ScanPage> PagesOf(IEnumerable<ScanRecord> records)
     {

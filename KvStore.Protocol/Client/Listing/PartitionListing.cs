@@ -83,12 +83,12 @@ internal sealed class PartitionListing(ushort partition, int partitions, RangeCo
     public KvException Outrun() =>
         new(KvError.Overloaded, $"the records or the primary of partition {partition} change faster than they are read")
         {
-            Advice = "repeat this when fewer writes run, or closer to the cluster",
+            Advice = "repeat this when fewer writes run, or closer to the cluster. A scan with a limit joins pages",
         };
 
     /// <summary>
     /// Only the reply with a page says up to which index its changes are complete. So a copy that needs only changes
-    /// asks for the page at the last possible key.
+    /// asks for the page at the last possible key, which comes with every change, and not only the last of each key.
     /// </summary>
     private static byte[] LastKeyOf(ScanRequest range)
     {

@@ -47,7 +47,8 @@ internal sealed class ApiFaultTests
         cluster.Nodes[2].Kill();
         (await waiting).Expect(503);
         (await api.SendAsync("PUT /v1/keys/kept", "w")).Expect(503)["outcome"].ShouldBe("not_applied");
-        (await api.SendAsync("GET /v1/keys/kept")).Expect(200).Text.ShouldBe("v");
+        (await api.SendAsync("GET /v1/keys/kept")).Expect(503)["error"].ShouldBe("no_quorum");
+        (await api.SendAsync("GET /v1/keys/kept?read=local")).Expect(200).Text.ShouldBe("v");
     }
 
     [Test]

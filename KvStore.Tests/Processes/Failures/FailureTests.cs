@@ -28,7 +28,8 @@ internal sealed class FailureTests
             () => Kvctl.Run(cluster.Nodes[0].Endpoint, "put", "k", "w", "--strong", "--timeout", "2s", "--json"), r => r.ExitCode == 5);
         refused.Json.GetProperty("error").GetString().ShouldBe("no_quorum");
         Kvctl.Run(cluster.Nodes[0].Endpoint, "get", "k", "--quorum", "--timeout", "2s").ExitCode.ShouldBe(5);
-        var local = Kvctl.Run(cluster.Nodes[0].Endpoint, "get", "k", "--json");
+        Kvctl.Run(cluster.Nodes[0].Endpoint, "get", "k", "--timeout", "2s").ExitCode.ShouldBe(5);
+        var local = Kvctl.Run(cluster.Nodes[0].Endpoint, "get", "k", "--local", "--json");
         local.ExitCode.ShouldBe(0, local.ToString());
         local.Json.GetProperty("detached").GetBoolean().ShouldBeTrue();
     }

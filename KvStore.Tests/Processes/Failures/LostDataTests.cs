@@ -185,7 +185,7 @@ internal sealed class LostDataTests
 
         foreach (var node in cluster.Nodes) node.Stop();
         witness.Start();
-        Eventually.Holds(() => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
+        Eventually.Holds(() => Kvctl.Run(witness.Endpoint, "get", "k99", "--local"), read => read.Out == "first history\n");
     }
 
     [Test]

@@ -132,6 +132,26 @@ internal sealed class CredentialTests
     }
 
     [Test]
+    public void A_revoked_secret_stays_revoked_in_a_restored_cluster()
+    {
+        var (file, snapshot) = (_cluster.NewSecret("old.secret"), _cluster.PathOf("revoked.snapshot"));
+        string[] PlaybookOf(string name) => ["token", "create", name, "--prefix", "a/", "--secret-file", file];
+        foreach (var name in (string[])["early", "late"])
+        {
+            _cluster.Done(PlaybookOf(name));
+            Run($"token revoke {name}");
+        }
+
+        Run($"snapshot save {snapshot}");
+        using var restored = new KvdCluster(ClusterOptions.Secured);
+        restored.Done(PlaybookOf("early"));
+        restored.Done(PlaybookOf("innocent"));
+        restored.Done("snapshot", "restore", snapshot).Error.ShouldContain("the token early is revoked");
+        restored.OutputOf("token", "list").ShouldStartWith("innocent");
+        restored.Operate(PlaybookOf("late")).Error.ShouldContain("was revoked");
+    }
+
+    [Test]
     public void A_secret_in_an_argument_is_refused()
     {
         var line = _cluster.TokenFor("web");

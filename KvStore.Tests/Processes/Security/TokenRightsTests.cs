@@ -87,7 +87,7 @@ internal sealed class TokenRightsTests
         await MustBeDisconnectedAsync(etcdLock);
         await AwaitQueueAsync(1);
         lost.End().ExitCode.ShouldBe(7);
-        Run("delete {etcd}lock/held");
+        Run("leases {etcd}lock/held --revoke --force");
         nativeLock.End().ExitCode.ShouldBe(7);
         await _all.PutAsync("kept/k", "later");
         kept.Prints("later");

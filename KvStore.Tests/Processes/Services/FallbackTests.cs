@@ -324,7 +324,7 @@ internal sealed class FallbackTests
         using (var settings = Configure()) (ExecStale().Out, settings["A"]).ShouldBe(("0\n", "0"), "the copy is newer");
         File.WriteAllBytes(_path, (Store.Load()! with { SavedAt = DateTimeOffset.UnixEpoch }).Encode()!);
         using var service = Start().Prints("start 0\n");
-        using (var settings = Configure()) (ExecStale().Out, settings["A"], Saved).ShouldBe(("1\n", "1", "0"));
+        using (var settings = Configure()) (ExecStale().Out, settings["A"], Saved).ShouldBe(("1\n", "0", "0"));
         cluster["n2"].Start();
         Eventually.Holds(() => Saved == "1");
         service.Out.ShouldBe("start 0\nstart 1\n", "unasked, a service prefers even an old copy to a replica");

@@ -39,6 +39,7 @@ internal sealed class LockGuardTests
 
         ShouldBeRefused(cluster, cluster.Put(1, Key, "fast", WriteMode.Fast));
         ShouldBeRefused(cluster, cluster.Delete(1, Key, WriteMode.Fast));
+        ShouldBeRefused(cluster, Send(cluster, CheckOf(held), WriteOperation.Put(Key, "without the lease")));
         Write(cluster, CheckOf(held), WriteOperation.Check("{t}other", WriteCondition.IfAbsent));
     }
 
@@ -74,6 +75,24 @@ internal sealed class LockGuardTests
         cluster.World.RunFor(5 * Second);
         ShouldBeRefused(cluster, cluster.Delete(follower, Key, WriteMode.Fast));
         cluster.BodyOf(cluster.Delete(follower, "{t}filler", WriteMode.Fast));
+    }
+
+    [Test]
+    public void A_fast_write_of_a_node_that_restarted_and_is_cut_off_loses_against_the_lock()
+    {
+        using var cluster = new SimCluster(1, 3, 16, SimCluster.SmallOptions).Led();
+        var held = Write(cluster, s_grant, s_take);
+        for (var i = 0; i < 40; i++) Write(cluster, WriteOperation.Put("{t}filler", new byte[100_000]));
+        cluster.World.RunFor(2 * Second);
+        var lone = (cluster.LeaderOf(Key) % 3) + 1;
+        cluster.Network.IsLost = (from, to, _) => from.Value == lone || to.Value == lone;
+        cluster.Crash(lone);
+        cluster.Restart(lone);
+        cluster.World.RunFor(6 * Second);
+        cluster.Await(cluster.Delete(lone, Key, WriteMode.Fast)).Written.Detached.ShouldBeTrue();
+        cluster.Network.IsLost = (_, _, _) => false;
+        cluster.World.RunUntil(() => cluster[lone].Counters.DetachedWrites == 0, 30 * Second).ShouldBeTrue();
+        Write(cluster, s_renewal, CheckOf(held));
     }
 
     [Test]

@@ -35,6 +35,8 @@ internal static class ReadLeasePlan
             faults.Add(Draw(random, atMs, scenario.Nodes));
         return scenario with
         {
+            // Otherwise the nodes whose clocks drift would soon stop leading.
+            Options = scenario.Options with { MaxClockSkewMs = 2 * scenario.DurationMs },
             Clients = 6,
             Partitions = 16,
             ThinkMs = 50,

@@ -31,7 +31,8 @@ class _Scan:
         is_first = self._is_whole and not self._cursor
         reply = await self._nodes.request("GET", "keys", query, headers=_SINGLE_PAGE if is_first else {})
         self._cursor = reply.headers.get("kvd-cursor")
-        if is_first and self._cursor is not None and (records := await self._whole()) is not None:
+        has_more = is_first and self._cursor is not None and reply.headers.get("kvd-achieved") != "nearest"
+        if has_more and (records := await self._whole()) is not None:
             self._cursor = None
             return records
         return [_record_of(line) for line in reply.documents]

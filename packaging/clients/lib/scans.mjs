@@ -22,7 +22,7 @@ export async function* scanRecords(nodes, prefix, options) {
   const query = { prefix: prefixBytes(prefix), read, limit: isWhole ? PAGE_RECORDS : null };
   /** @type {Reply} */
   let reply = await nodes.queued("GET", "keys", query, { signal, headers: isWhole ? SINGLE_PAGE : {} });
-  if (isWhole && reply.headers["kvd-cursor"]) {
+  if (isWhole && reply.headers["kvd-cursor"] && reply.headers["kvd-achieved"] !== "nearest") {
     const all = await new Changes(nodes, query.prefix, signal, SCAN_BYTES).read().catch(error => {
       if (read === "local" && hasStatus(error, TRANSIENT)) return null;
       throw withoutRoute(error, PAGES);

@@ -67,6 +67,7 @@ internal static class MergeApplier
     {
         for (var i = 0; i < EntryOperations.CountIn(payload, MergeHead.OperationsAt); i++)
             if (ConflictRule.Judge(records.Of(i), write, seen, gcHorizon) is not ConflictReason.None and var reason) return reason;
+        if (records.BreaksLock) return ConflictReason.Superseded;
         return records.ReplacesTooMuch ? ConflictReason.ReplacesTooMuch : ConflictReason.None;
     }
 

@@ -1,4 +1,5 @@
 using KvStore.Core.Node.KeyHistories.StateMachine;
+using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -39,6 +40,9 @@ internal sealed class MergeRecords : EntryRecords
     /// </summary>
     public bool ReplacesTooMuch { get; private set; }
 
+    /// <summary>Whether a key is a held lock. The node that took the write may not have known that.</summary>
+    public bool BreaksLock { get; private set; }
+
     /// <summary>It is set when the records have been read.</summary>
     public PlannedRecords Planned { get; private set; } = null!;
 
@@ -64,12 +68,13 @@ internal sealed class MergeRecords : EntryRecords
         using var view = store.Pin();
         var nowMs = HybridTime.MsOf(Math.Max(view.LogTime, _entryTicks));
         var capacity = Limits.ValueBytes;
-        ReplacesTooMuch = false;
+        (ReplacesTooMuch, BreaksLock) = (false, false);
         for (var i = 0; i < _found.Length; i++)
         {
             var lookup = Find(view, _keys[i], withValue: false, mayWait, out var info, out _);
             if (lookup == Lookup.NeedsDisk) return false;
             _found[i] = lookup == Lookup.Absent ? null : info;
+            if (_found[i] is { Lease: not 0 and var lease } && !TryNoteLock(store, _keys[i], lease, mayWait)) return false;
             if (lookup == Lookup.Absent || ReplacesTooMuch || !ConflictRule.IsRival(info, _write) || info.IsDead(nowMs)) continue;
             if (Find(view, _keys[i], withValue: true, mayWait, out _, out var value) == Lookup.NeedsDisk) return false;
             capacity -= value.Length;
@@ -89,6 +94,15 @@ internal sealed class MergeRecords : EntryRecords
 
     /// <summary>Returns the value of that record, if <see cref="ConflictRule.IsRival"/> holds for it.</summary>
     public byte[]? ValueOf(int operation) => _values[operation];
+
+    private bool TryNoteLock(PartitionStore store, byte[] key, ulong id, bool mayWait)
+    {
+        using var system = store.PinSystem();
+        var lookup = Find(system, LeaseRecords.KeyOf(id), withValue: true, mayWait, out var info, out var value);
+        BreaksLock |= lookup == Lookup.Found && !info.IsTombstone
+            && LeaseRecords.LeaseIn(id, value, default) is { IsLock: true } lease && lease.Name.SequenceEqual(key);
+        return lookup != Lookup.NeedsDisk;
+    }
 
     private static Lookup Find(
         in ReadView view, ReadOnlySpan<byte> key, bool withValue, bool mayWait, out RecordInfo info, out ReadOnlySpan<byte> value)

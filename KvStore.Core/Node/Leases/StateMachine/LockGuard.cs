@@ -26,7 +26,7 @@ internal static class LockGuard
             position++;
             if (ChangesRecord(operation)
                 && records.FindStored(operation.Key.ToArray(), maxValueBytes: 0) is { Lease: not 0 and var lease }
-                && leaseOf(lease).Locks(operation.Key) && !IsOfHolder(operations, operation.Key, lease))
+                && leaseOf(lease).Locks(operation.Key) && !IsOfHolder(operations, operation, lease))
                 return position;
             if (records.NeedsDisk) break;
         }
@@ -35,12 +35,18 @@ internal static class LockGuard
     }
 
     /// <summary>
-    /// A condition on the write itself is no proof, because each tool that reads before it writes has one.
+    /// A condition on the write itself is no proof, because each tool that reads before it writes has one. The
+    /// holder's check allows only a delete: a put without the lease would leave a record that blocks the lock for good.
     /// </summary>
-    private static bool IsOfHolder(WriteOperations operations, ReadOnlySpan<byte> key, ulong lease)
+    private static bool IsOfHolder(WriteOperations operations, in WriteOperationView change, ulong lease)
     {
         foreach (var operation in operations)
-            if (operation.Lease == lease || (IsHolderCheck(operation) && operation.Key.SequenceEqual(key))) return true;
+        {
+            if (operation.Lease == lease) return true;
+            if (change.Kind == WriteKind.Delete && IsHolderCheck(operation) && operation.Key.SequenceEqual(change.Key))
+                return true;
+        }
+
         return false;
     }
 }

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Watches.Replicas;
 
@@ -111,7 +112,11 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         {
             isBehind = false;
             if (!log.Continues(position)) return null;
-            var reached = log.CopyTo(reply, copy, position.Index, through ?? log.Published);
+
+            // A listing needs only the state at its last page. With every change of a busy key, a slow reader would
+            // never get there. A reader that needs the states in between asks for the page at the last possible key.
+            var isNet = position.NextKey is { Length: > 0 and < Limits.KeyBytes };
+            var reached = log.CopyTo(reply, copy, position.Index, through ?? log.Published, isNet);
             isBehind = reached < (through ?? log.Published);
             return reached;
         }

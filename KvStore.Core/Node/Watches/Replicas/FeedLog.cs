@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvStore.Core.Node.Replicas;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Watches.Replicas;
 
@@ -55,11 +56,13 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     public void Publish() => Published = LastIndex;
 
     /// <summary>Adds the whole entries after one index and up to another to a reply. Returns the index up to which it has all of them.</summary>
-    public ulong CopyTo(ReplyBudget reply, List<KeyChange> copy, ulong after, ulong through)
+    /// <param name="isNet">Leaves out each change that a later one up to that index replaces.</param>
+    public ulong CopyTo(ReplyBudget reply, List<KeyChange> copy, ulong after, ulong through, bool isNet)
     {
         if (LastIndex <= after) return Math.Max(after, through);
         var changes = CollectionsMarshal.AsSpan(_changes);
         changes = changes[CountThrough(after)..Math.Max(CountThrough(after), CountThrough(through))];
+        if (isNet) changes = LastOfEachKey(changes);
         while (!changes.IsEmpty)
         {
             var entry = changes[..EntryLength(changes)];
@@ -92,6 +95,15 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     }
 
     private static ulong IndexOf(in KeyChange change) => change.Record.Revision.Index;
+
+    private static Span<KeyChange> LastOfEachKey(ReadOnlySpan<KeyChange> changes)
+    {
+        var (keys, last) = (new HashSet<ReadOnlyMemory<byte>>(KeyComparer.Instance), new List<KeyChange>());
+        for (var at = changes.Length - 1; at >= 0; at--)
+            if (keys.Add(changes[at].Record.Key)) last.Add(changes[at]);
+        last.Reverse();
+        return CollectionsMarshal.AsSpan(last);
+    }
 
     private static int EntryLength(ReadOnlySpan<KeyChange> changes)
     {

@@ -188,4 +188,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         await TokenSurvey.SpreadAsync(client, reply => reply.Tokens.Any(token => token.Name == names[^1]), context.Interrupted);
         return names;
     }
+
+    /// <inheritdoc cref="TokenRestore.KeepRevocationsAsync"/>
+    public Task RestoreRevocationsAsync() => TokenRestore.KeepRevocationsAsync(snapshot.Tokens?.Spent ?? [], client, context);
 }

@@ -1,3 +1,4 @@
+using KvStore.Core.Ring;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
@@ -77,6 +78,38 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         {
             return true;
         }
+    }
+
+    /// <summary>
+    /// Makes the secrets invalid that the snapshot's cluster had revoked. A playbook may have derived one again.
+    /// </summary>
+    public static async Task KeepRevocationsAsync(IReadOnlyList<ulong> spent, KvClient client, CtlContext context)
+    {
+        if (spent.Count == 0) return;
+        var interrupted = context.Interrupted;
+        var known = await context.Retry.RunAsync(
+            async _ => await client.Admin.TokensAsync(cancellation: interrupted), interrupted);
+        if (!known.IsSecured || !spent.Except(known.Spent).Any()) return;
+        var topology = await context.Retry.RunAsync(
+            async _ => await client.Admin.TopologyAsync(cancellation: interrupted), interrupted);
+        if (topology.Level.Number < FeatureLevel.SpentCredentials)
+        {
+            context.Say("kvctl: until its upgrade is final, this cluster cannot remember the snapshot's revocations");
+            return;
+        }
+
+        // The list comes last, so that a repeated restore finds the tokens that are left.
+        foreach (var token in known.Tokens.Where(token => token.Name != AccessToken.Anybody))
+        {
+            if (!SpentCredentials.FingerprintsOf(token).Any(spent.Contains)) continue;
+            await ChangeAsync(new ChangeRequest.Revoke(token.Name));
+            context.Say($"kvctl: the token {token.Name} is revoked, as its secret was in the snapshot's cluster");
+        }
+
+        await ChangeAsync(new ChangeRequest.KeepSpent(spent));
+
+        Task ChangeAsync(ChangeRequest change) => context.Retry.RunAsync(
+            async _ => await client.Admin.ChangeAsync(change, cancellation: interrupted), interrupted);
     }
 
     private static string DetailsOf(AccessToken token, bool hasExpired)

@@ -121,7 +121,7 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, BackupCloc
     {
         if (client.Credentials is not { Cluster: var key }) return null;
         var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
-        return new SnapshotTokens(key, known.Tokens);
+        return new SnapshotTokens(key, known.Tokens) { Spent = known.Spent };
     }
 
     /// <summary>The free space that the node on this host needs. 0 if there is none, or it does not say.</summary>

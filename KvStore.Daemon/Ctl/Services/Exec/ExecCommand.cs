@@ -126,7 +126,7 @@ internal sealed class ExecCommand : CtlCommand
         try
         {
             return supply.Choice.Saved is null
-                ? await FirstRead.FetchAsync(environment, FirstRead.ConsistencyOf(context), file is not null, context)
+                ? await FirstRead.FetchAsync(environment, context.Settings.Read, file is not null, context)
                 : await FirstRead.FetchBrieflyAsync(environment, context);
         }
         catch (KvException failure) when (file is not null)

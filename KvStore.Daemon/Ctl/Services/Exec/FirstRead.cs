@@ -15,10 +15,6 @@ internal static class FirstRead
     /// <summary>Two endpoints may use up their timeouts, and the third can still answer.</summary>
     private const int TimeoutsAtMost = 3;
 
-    /// <summary>Only --consistency fast lets a command start with the values of a replica that may be stale.</summary>
-    public static ReadConsistency ConsistencyOf(CtlContext context) =>
-        context.Settings.Write == WriteMode.Fast ? ReadConsistency.Local : ReadConsistency.Quorum;
-
     /// <summary>Whether one batch can change several prefixes.</summary>
     public static bool ShareTag(CommandEnvironment environment) => ByTag(environment).Any(places => places.Length > 1);
 
@@ -65,7 +61,7 @@ internal static class FirstRead
         try
         {
             var limited = context.Until(abandoned.Token);
-            return await FetchAsync(environment, ConsistencyOf(context), asksTopology: true, limited)
+            return await FetchAsync(environment, context.Settings.Read, asksTopology: true, limited)
                 .WaitAsync(limit, context.Interrupted);
         }
         catch (TimeoutException)
