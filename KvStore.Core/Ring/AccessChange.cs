@@ -27,7 +27,7 @@ internal static class AccessChange
         var stored = Find(topology, token.Name);
         if (stored is not null) token = token.WithRightsOf(stored);
         CheckRights(topology, token);
-        var isRevoked = SpentCredentials.FingerprintsOf(token).Any(topology.Spent.Has);
+        var isRevoked = Fingerprints.Of(token).Any(topology.Spent.Has);
         if (isRevoked && token.Name != AccessToken.Anybody)
         {
             throw new ChangeRefusedException(

@@ -106,9 +106,9 @@ internal static class TopologyCodec
                 field.List(topology.CancelledJoins, static (ref element, incarnation) => element.UInt64(incarnation)));
         }
 
-        if (!topology.Spent.Fingerprints.IsEmpty)
+        if (!topology.Spent.All.IsEmpty)
         {
-            AddField(document, SpentTag, (ref field) => Fingerprints.Write(ref field, topology.Spent.Fingerprints));
+            AddField(document, SpentTag, (ref field) => Fingerprints.Write(ref field, topology.Spent.All));
         }
 
         document.Write(topology.LaterFields.Span);

@@ -463,7 +463,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         {
             IsChangingKey = cluster.Secrets.Length > 1,
             HasRevokedAnybody = cluster.Topology.Spent.HasAnybody,
-            Spent = cluster.Topology.Spent.Fingerprints,
+            Spent = cluster.Topology.Spent.All,
             Uses = _limits!.UsesOf(cluster),
             TimeMs = Node?.TimeMs > 0 ? TokenTimeMs : 0,
         };

@@ -56,7 +56,7 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
     /// <summary>Returns the fingerprint of a genuine proof for one node. Null for any other genuine proof.</summary>
     public static ulong? FingerprintOf(ReadOnlySpan<byte> proof, ReadOnlySpan<byte> clusterSecret) =>
         IsSigned(proof, SingleTermsBytes, clusterSecret)
-            ? SpentCredentials.FingerprintOf(proof[SingleTermsBytes..])
+            ? Fingerprints.Of(proof[SingleTermsBytes..])
             : null;
 
     public static bool TryParse(string text, out Invitation invitation)

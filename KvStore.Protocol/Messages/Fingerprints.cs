@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -9,6 +10,15 @@ internal static class Fingerprints
 {
     /// <summary>They take 64 KiB. Beyond this number, a cluster forgets the oldest.</summary>
     public const int MaxCount = 8_192;
+
+    /// <param name="hash">The hash of a secret, or the signature of an invitation.</param>
+    public static ulong Of(ReadOnlySpan<byte> hash) => BinaryPrimitives.ReadUInt64LittleEndian(hash);
+
+    /// <summary>Returns the fingerprints of the secrets that a token admits.</summary>
+    public static IEnumerable<ulong> Of(AccessToken token) =>
+        new[] { token.Hash, token.NextHash }
+            .Where(hash => !hash.IsEmpty && !hash.Span.SequenceEqual(AccessToken.NoHash.Span))
+            .Select(hash => Of(hash.Span));
 
     public static void Write(ref WireWriter writer, IEnumerable<ulong> fingerprints)
     {

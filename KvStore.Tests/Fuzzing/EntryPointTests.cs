@@ -64,6 +64,7 @@ public sealed partial class EntryPointTests
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",
         ["OverviewSource.Read"] = "gets a message for people, and decodes nothing",
         ["BackendRequest.TryRead"] = "copies an answer, and decodes nothing",
+        ["Fingerprints.Read"] = "through the messages, the topology and the snapshot that end with it",
         ["WireReader"] = "through every message",
         ["SubmissionQueue.TryRead"] = "reads back what this process has encoded and holds in memory, by EntryReader.Copy",
         ["DataDirectoryInspection"] = "asks identity, cluster file, store and log, each a target",

@@ -113,7 +113,7 @@ public sealed class TokenChangeTests
     {
         var full = SpentCredentials.None.With(Enumerable.Range(1, SpentCredentials.MaxCount).Select(n => (ulong)n));
         var next = full.With([0]);
-        (next.Fingerprints.Length, next.Has(1), next.Has(2), next.Has(0))
+        (next.All.Length, next.Has(1), next.Has(2), next.Has(0))
             .ShouldBe((SpentCredentials.MaxCount, false, true, true));
     }
 
@@ -122,7 +122,7 @@ public sealed class TokenChangeTests
     {
         var topology = With(s_shop, FeatureLevel.Of(7));
         topology.Tokens!.Value.Single().ReadsSinceMs.ShouldBe(0UL);
-        Apply(topology, new ChangeRequest.Revoke("shop")).Spent.Fingerprints.ShouldBeEmpty();
+        Apply(topology, new ChangeRequest.Revoke("shop")).Spent.All.ShouldBeEmpty();
     }
 
     [Test]

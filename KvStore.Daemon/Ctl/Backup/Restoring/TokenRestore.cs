@@ -1,4 +1,3 @@
-using KvStore.Core.Ring;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
@@ -101,7 +100,7 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         // The list comes last, so that a repeated restore finds the tokens that are left.
         foreach (var token in known.Tokens.Where(token => token.Name != AccessToken.Anybody))
         {
-            if (!SpentCredentials.FingerprintsOf(token).Any(spent.Contains)) continue;
+            if (!Fingerprints.Of(token).Any(spent.Contains)) continue;
             await ChangeAsync(new ChangeRequest.Revoke(token.Name));
             context.Say($"kvctl: the token {token.Name} is revoked, as its secret was in the snapshot's cluster");
         }
