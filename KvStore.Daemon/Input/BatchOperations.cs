@@ -75,6 +75,8 @@ internal static class BatchOperations
                 case "lease":
                     lease = LeaseIds.Parse(JsonFields.Text(field)) ?? throw new FormatException($"\"lease\" must be {LeaseIds.Expected}");
                     break;
+                case "if_absent" or "if_present" when IsUnset(field, operation):
+                    break;
                 case "if_absent" or "if_present" or "if_version":
                     conditions.Add((field.Name, ConditionOf(field)));
                     break;
@@ -122,6 +124,12 @@ internal static class BatchOperations
         "check" => WriteKind.Check,
         _ => throw new FormatException($"\"op\" must be \"put\", \"delete\", \"add\" or \"check\", not \"{JsonFields.Shown(word)}\""),
     };
+
+    /// <summary>
+    /// A generated client sends both flags, and false if one was not set. Only a lone false reads as its opposite.
+    /// </summary>
+    private static bool IsUnset(JsonProperty flag, JsonElement operation) => flag.Value.ValueKind == JsonValueKind.False
+        && operation.TryGetProperty("if_absent", out _) && operation.TryGetProperty("if_present", out _);
 
     private static WriteCondition ConditionOf(JsonProperty field) => field.Name switch
     {
