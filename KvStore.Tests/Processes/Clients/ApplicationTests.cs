@@ -271,14 +271,8 @@ internal sealed class ApplicationTests
         cluster.Nodes[1].Kill();
         await Becomes(services, HealthStatus.Unhealthy, "16 of 16 partitions have no majority");
         await Should.ThrowAsync<KvException>(() => caching.GetRequiredService<IDistributedCache>().GetAsync("session"));
-        using (var degraded = new ConfigurationManager())
-        {
-            var problems = new ConcurrentQueue<string>();
-            degraded.AddKvd("app/", cluster.Endpoints, onProblem: problems.Enqueue);
-            degraded["Name"].ShouldBe("a");
-            problems.First().ShouldContain("not current");
-        }
-
+        Should.Throw<KvException>(() => new ConfigurationBuilder().AddKvd("app/", cluster.Endpoints).Build())
+            .Retryable.ShouldBeTrue("a program does not start with the settings of a replica that may be stale");
         cluster.Nodes[2].Kill();
 
         Should.Throw<KvException>(() => new ConfigurationBuilder().AddKvd("app/", cluster.Endpoints).Build()).Code.ShouldBe(KvError.Unreachable);

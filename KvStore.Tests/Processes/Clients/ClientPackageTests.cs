@@ -183,6 +183,7 @@ internal sealed class ClientPackageTests
     private async Task<double> SecondsToStopAsync(bool isPython, Outage outage)
     {
         Heal();
+        _cluster.Operate("leases", "{shop}/billing/leader", "--revoke", "--force");
         Operate("delete", "{shop}/billing/leader");
         var title = $"{Guid.NewGuid()}";
         int[] ports = [KvdBinary.FreePort(), KvdBinary.FreePort()];

@@ -154,7 +154,8 @@ def in_child(check: Callable[[], object]) -> int:
 
 def fork() -> None:
     relay = Relay()
-    with kv.lock(key, ttl=4) as kept, Client(relay.urls, timeout=1).lock(key + "cut", ttl=2) as cut:
+    with kv.lock(key, ttl=4) as kept:
+        cut = Client(relay.urls, timeout=1).lock(key + "cut", ttl=2)
         children = [in_child(lambda: not kept.lost.wait(3)),
                     in_child(lambda: kv.lock(key + "cut") and cut.lost.is_set())]
         relay.stop()

@@ -362,7 +362,8 @@ def examples():
     for runs in "1", "2":
         until(lambda: (record := kv.get("{shop}/billing/runs")) and record.text == runs)
         if runs == "1":
-            kv.delete("{shop}/billing/leader")
+            leader = kv.get("{shop}/billing/leader")
+            assert kv.batch([leader.check, {"op": "delete", "key": leader.key}])
 
     reference = examples_of("reference/clients.md", kv)
     for name in "ada", "bob":

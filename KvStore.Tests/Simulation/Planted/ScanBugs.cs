@@ -29,7 +29,7 @@ internal static class ScanBugs
         },
         new("listing-passes-its-moment", "a range takes no change beyond the index of the other ranges",
             new PlantedEdit("KvStore.Protocol/Client/Listing/RangeCopy.cs",
-                "if (change.Record.Revision.Index <= through) Add", "Add"))
+                "change.Record.Revision.Index <= through", "true"))
         {
             Story = "No_page_and_no_copy_shows_half_a_batch",
         },
