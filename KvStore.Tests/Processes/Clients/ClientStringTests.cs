@@ -65,7 +65,7 @@ internal sealed class ClientStringTests
     [RunsFirst]
     public void The_scenarios_pass_through_a_key_rotation_and_a_token_rotation()
     {
-        var first = Token("create", "shop");
+        var first = Token("create", "shop", "--all-keys");
         var second = "";
         RunBoth(first, "retired", "key/", whenReady: () =>
         {
@@ -95,19 +95,19 @@ internal sealed class ClientStringTests
     public void Orders_sell_each_item_once_while_a_node_is_down()
     {
         _cluster.With("orders/python/", "100").With("orders/node/", "100");
-        foreach (var output in RunBoth(Token("create", "orders"), "orders", whenReady: () => _cluster["n3"].Kill()))
+        foreach (var output in RunBoth(Token("create", "orders", "--all-keys"), "orders", whenReady: () => _cluster["n3"].Kill()))
             output.Split('\n')[1].Split(' ').Select(int.Parse).Order().ShouldBe(Enumerable.Range(0, 100));
     }
 
     [Test]
     public void A_lock_is_lost_while_all_nodes_hang() => RunBoth(
-        Token("create", "outage"), "outage",
+        Token("create", "outage", "--all-keys"), "outage",
         whenReady: () => _cluster.Nodes.ForEach(node => node.Signal(BackgroundProcess.SigStop)));
 
     [Test]
     public void Without_a_majority_only_stale_reads_succeed_and_a_watch_says_when_it_is_current()
     {
-        var token = Token("create", "stale");
+        var token = Token("create", "stale", "--all-keys");
         using var python = StartPython(token, "stale", "stale/python/").Prints("ready\n");
         using var node = StartNode(token, "stale", "stale/node/").Prints("ready\n");
         Eventually.Holds(() => _cluster.Operate("scan", "stale/", "--nearest").Out.Split("stale/").Length == 41);
@@ -131,9 +131,9 @@ internal sealed class ClientStringTests
     }
 
     /// <summary>Returns the connection string when each node accepts it.</summary>
-    private string Token(string verb, string name)
+    private string Token(string verb, string name, params string[] rights)
     {
-        var token = _cluster.OutputOf("token", verb, name);
+        var token = _cluster.OutputOf(["token", verb, name, .. rights]);
         foreach (var node in _cluster.Nodes)
             KvdCluster.Retry(() => $"{token.Split('@')[0]}@{node.Endpoint}/{token.Split('/')[^1]}", "put", "k", "v");
         return token;

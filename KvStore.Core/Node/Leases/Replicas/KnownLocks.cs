@@ -31,7 +31,8 @@ internal sealed class KnownLocks
             if (grant.Kind != WriteKind.Grant) continue;
             foreach (var put in operations)
             {
-                if (put.Kind != WriteKind.Put || !put.Key.SequenceEqual(grant.Key)) continue;
+                if (put is not { Kind: WriteKind.Put, ConditionKind: ConditionKind.IfAbsent }) continue;
+                if (!put.Key.SequenceEqual(grant.Key)) continue;
                 var key = put.Key.ToArray();
                 _attempts.Enqueue((index, key));
                 Add(key, 1);
