@@ -29,7 +29,7 @@ internal static class ReadLeaseBugs
         new("read-lease-without-round", "a read lease begins with a confirmation round",
             new PlantedEdit(Lease, "if (_endNs != 0) Volatile.Write(ref _endNs, untilNs);", "_endNs = untilNs;"))
         {
-            Story = "ReadLeaseTests.A_node_that_has_lost_its_replica",
+            Story = "ReadLeaseTests.Promises_count_only",
         },
         new("promise-forgotten-at-start", "a node that starts keeps the promises of its previous process",
             new PlantedEdit(Promises, "(now < _inheritedEndNs && _unheard.Count > 0)", "false"))

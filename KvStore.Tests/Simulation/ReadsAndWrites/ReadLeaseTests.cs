@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -124,32 +125,21 @@ internal sealed class ReadLeaseTests
     }
 
     [Test]
-    public void A_node_that_has_lost_its_replica_gives_no_lease()
+    public void Promises_count_only_after_a_round_that_began_since_their_last_gap()
     {
-        using var cluster = Leased(out var primary, nodes: 5);
-        var partition = cluster.PartitionOf(Key);
-        var former = cluster.WantedOf(partition).Select(node => (int)node.Value).First(node => node != primary);
-        var group = Others(cluster, primary).Where(node => node != former).ToArray();
-        Isolate(cluster, primary);
-        var moved = cluster.Topology.Next(cluster.Topology.Members, cluster.Topology.Wanted.With(
-            (other, now) => other == partition ? [.. group.Select(node => new NodeId((ushort)node))] : now));
-        cluster.SchedulerOf(primary).Pause();
-        foreach (var node in Others(cluster, primary)) cluster.Adopt(node, moved);
-        PutAtSuccessor(cluster, primary);
-        cluster.World.RunUntil(() => cluster[former].StatusOf(partition) is null, 60 * Second).ShouldBeTrue();
+        var (lease, term, group) = (new ReadLease(), new Term(1), RaftConfiguration.Empty);
+        lease.Track(term, group);
+        lease.Extend(term, group, untilNs: 20, nowNs: 10);
+        lease.IsValid(11).ShouldBeFalse();
+        lease.Confirm(askedNs: 12);
+        lease.Extend(term, group, untilNs: 30, nowNs: 19);
+        (lease.IsValid(29), lease.IsValid(30)).ShouldBe((true, false));
 
-        // The former follower echoes the old claim, and has no term to object with. Drained, it gets no handover.
-        cluster[former].Coordinator.Drain(isUndo: false);
-        cluster.Network.IsLost = (from, to, type) => to.Value == primary && (from.Value != former
-            || (type != PeerFrame.Heartbeat && type != PeerFrame.Status));
-        cluster.Network.Heal();
-        cluster.SchedulerOf(primary).Continue();
-        for (var i = 0; i < 16; i++)
-        {
-            cluster.World.RunFor(50 * Millisecond);
-            Leads(cluster, primary).ShouldBeTrue();
-            Get(cluster, primary).Value.ShouldBeNull();
-        }
+        lease.Extend(term, group, untilNs: 50, nowNs: 30);
+        lease.Confirm(askedNs: 29);
+        lease.IsValid(31).ShouldBeFalse();
+        lease.Confirm(askedNs: 30);
+        lease.IsValid(31).ShouldBeTrue();
     }
 
     [Test]
