@@ -42,6 +42,19 @@ internal sealed class ServiceOutageTests
 
     [Test]
     [Slow]
+    public void A_stale_scan_of_several_pages_does_not_wait_for_the_end_of_an_outage()
+    {
+        using var cluster = new KvdCluster(ClusterOptions.Failover);
+        File.WriteAllLines(cluster.PathOf("many.env"), Enumerable.Range(0, 12_000).Select(number => $"K{number}=1"));
+        cluster.Done("import", cluster.PathOf("many.env"), "--prefix", "{t}/");
+        string[] count = ["--timeout", "1h", "scan", "{t}/", "--count"];
+        Eventually.Holds(() => cluster.Operate("cluster", "status").ExitCode == 0);
+        foreach (var node in cluster.Nodes.Skip(1)) node.Stop();
+        Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, [.. count, "--local"]).Out == "12000\n");
+    }
+
+    [Test]
+    [Slow]
     public void A_job_that_succeeds_during_an_outage_is_not_repeated()
     {
         using var cluster = new KvdCluster(ClusterOptions.Failover);
