@@ -20,6 +20,7 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
     private readonly Lock _gate = new();
     private string _shown = "";
     private string? _pinned;
+    private string? _quoted;
 
     /// <summary>Whether a status was printed. The end of that problem is then printed, too.</summary>
     public bool HasSaid { get; private set; }
@@ -70,11 +71,21 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
         }
     }
 
+    /// <summary>Shows the program's own status after this one and all later ones.</summary>
+    public void Quote(string status)
+    {
+        lock (_gate)
+        {
+            _quoted = status;
+            Notify();
+        }
+    }
+
     public void Dispose() => _systemd?.Dispose();
 
     private void Notify()
     {
-        var line = _pinned is null || _shown is "" ? _pinned + _shown : $"{_pinned}; {_shown}";
+        var line = string.Join("; ", ((string?[])[_pinned, _shown, _quoted]).Where(part => part is [_, ..]));
         _ = _systemd?.Send($"STATUS={line[..Math.Min(line.Length, LongestStatus)].ReplaceLineEndings(" ")}");
     }
 

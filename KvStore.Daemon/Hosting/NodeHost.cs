@@ -47,6 +47,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     /// <summary>Returning clients defer failback for at most so long after a start. A flood may never end.</summary>
     private const long MaxFailbackDelayMs = 120_000;
 
+    private readonly TurnWrites _turns = new();
     private readonly KvdConfig _config;
     private readonly ILogger _log;
     private readonly Action<Exception> _fatal;
@@ -260,7 +261,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var principal = request.Context.Principal;
         if (principal?.Author is { } client) Activity.OnRequest(client, request.Type, request.Body);
         var refusal = Authorization.FaultOf(principal, request.Type, request.Body)
-            ?? RestoreGate.FaultOf(Cluster?.Topology, request);
+            ?? RestoreGate.FaultOf(Cluster?.Topology, request) ?? _turns.FaultOf(request);
         Audit.OnRequest(principal, request.Type, request.Body, isRefused: refusal is not null);
         if (refusal is { } fault)
         {

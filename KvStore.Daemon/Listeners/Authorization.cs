@@ -43,7 +43,7 @@ internal static class Authorization
         var role = RequestTypes.Find(type)?.Role;
         if (role == AccessRole.Monitor || (type == FrameType.Tokens && body is [OwnTokenRequest.Tag])) return null;
         var denial = role is { } needed && token.Allows(needed) ? DenialOf(token, type, body) : Denial.OfRequest;
-        if (denial is null) return null;
+        if (denial is null || TurnWrites.Allows(token, type, body)) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
         if (denial.IsOfPast) return $"{denied}. Past values need the right to write the key";
         if (BraceHint.For(denial.Key, token.PrefixesFor(denial.Writes)) is { } hint) denied += $". {hint}";
@@ -101,7 +101,9 @@ internal static class Authorization
     }
 
     private static Denial? DenialOf(AccessToken token, ReadOnlySpan<byte> key, bool writes = false) =>
-        token.Covers(key, writes) ? null : new Denial(key.ToArray(), writes);
+        token.Covers(key, writes) || (!writes && TurnWrites.MayUse(token, key))
+            ? null
+            : new Denial(key.ToArray(), writes);
 
     /// <param name="Key">The first key or prefix that the token does not allow.</param>
     private sealed record Denial(byte[] Key, bool Writes)

@@ -7,6 +7,7 @@ namespace KvStore.Daemon.Reporting;
 internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
 {
     private const int MaxHalts = 10;
+    private const int MaxNames = 3;
 
     /// <summary>How a sentence of <see cref="Halts"/> begins if the holder's state is known.</summary>
     public const string Halted = "A rollout has halted";
@@ -19,6 +20,14 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
 
     /// <summary>The running services whose command has held back a change for a minute.</summary>
     public IEnumerable<ServiceProcess> Stalled => Running(ServiceMarks.IsStalled);
+
+    /// <summary>The running services whose last three checks have failed, after their trial.</summary>
+    public IEnumerable<ServiceProcess> Unhealthy =>
+        Running(ServiceMarks.IsUnhealthy).Intersect(In(ServiceState.Rejected));
+
+    /// <summary>The services that have ended with a failure, and have no successor that works.</summary>
+    public IEnumerable<ServiceProcess> Failed =>
+        Where(one => one.Report.State == ServiceState.Exited && (one.IsRecent(0) || !one.Report.IsStray));
 
     /// <summary>The running services that have the turn of a rollout.</summary>
     public IEnumerable<ServiceProcess> WithTurn => Running(ServiceMarks.HasTurn);
@@ -42,6 +51,24 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
     }
 
     public IEnumerable<ServiceProcess> In(ServiceState state) => Where(received => StateOf(received) == state);
+
+    /// <summary>Returns the services that run only on these hosts. A host's domain does not count.</summary>
+    public IEnumerable<ServiceProcess> LastOn(IEnumerable<string> hosts) =>
+        Where(received => StateOf(received) < ServiceState.Stopped).GroupBy(process => process.Service)
+            .Where(all => all.All(one => hosts.Contains(one.Host) || hosts.Contains(one.Host.Split('.')[0])))
+            .SelectMany(all => all);
+
+    /// <summary>Names a few of them, or returns null if there are none.</summary>
+    public static string? NamesOf(IEnumerable<ServiceProcess> processes)
+    {
+        var names = processes.DistinctBy(process => (process.Title, process.Host))
+            .Select(process => $"{Shown(process.Title)} on {Shown(process.Host)}")
+            .Order(StringComparer.Ordinal).ToList();
+        var more = names.Count > MaxNames ? $" and {HumanText.Count(names.Count - MaxNames)} more" : "";
+        return names.Count == 0 ? null : string.Join(", ", names.Take(MaxNames)) + more;
+    }
+
+    private static string Shown(string name) => EscapedText.Shortened(ServicesDocument.Escaped(name));
 
     private static ServiceState StateOf(ReceivedReport received) =>
         received.Report.HasEnded || received.IsRecent(0) ? received.Report.State : ServiceState.Silent;

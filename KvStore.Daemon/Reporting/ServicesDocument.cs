@@ -19,6 +19,9 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report. Plain 'kvctl exec', "
         + "the Python and Node clients, other programs and releases before 0.6 do not";
 
+    private static readonly (ServiceMarks Mark, string Word)[] s_lacks =
+        [(ServiceMarks.LacksTurns, "turns"), (ServiceMarks.LacksCheck, "check")];
+
     private static readonly Fields<ServiceRow> s_service = new Fields<ServiceRow>()
         .Add("service", Shape.Text, row => row.Report.Process.Title, "the systemd unit, or else the program")
         .Add("host", Shape.Text, row => row.Report.Process.Host, "the name of its host")
@@ -35,6 +38,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
         .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf,
             "in a rolling restart: whether it is this process's turn, or it waits")
+        .Add("lacks", Shape.List(Shape.OneOf("turns", "check")).OrNull(), row => LacksOf(row.Report),
+            "what `exec --restart-on-change` runs without; null for a release before 0.8, which does not say")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
         .Add("detail", Shape.OptionalText, DetailOf,
             "human-readable reason for the state; it never contains a record's value")
@@ -72,6 +77,16 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         }
     }
 
+    /// <summary>Names the running services that a change reaches without a safeguard.</summary>
+    public IEnumerable<string> Risks =>
+    [
+        .. Note(report => report.Has(ServiceMarks.LacksTurns),
+            "Without turns, so a change restarts all at once (--no-rolling, or the upgrade to 0.8 is not final)"),
+        .. Note(report => report.Has(ServiceMarks.LacksCheck), "Without --check, so only a crash counts as a failure"),
+        .. Note(report => !report.Has(ServiceMarks.NamesLacks),
+            "From a release before 0.8, which takes turns only with --rolling (restart them after the upgrade)"),
+    ];
+
     /// <summary>A failure hides a secret that was pasted in place of the prefix, as an error does.</summary>
     private byte[] ShownPrefix =>
         !Verdict.IsConfirmed && Encoding.UTF8.GetString(Verdict.Goal.Prefix) is var text && SecretMask.HasSecret(text)
@@ -94,10 +109,16 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     /// <summary>Makes text from a report safe for a terminal.</summary>
     public static string Escaped(string text) => KeyText.Display(Encoding.UTF8.GetBytes(text));
 
+    /// <summary>One row of the table, for a log.</summary>
+    public static string LineOf(ServiceRow row) => Escaped(
+        $"{row.Report.Process.Title} on {row.Report.Process.Host}: {$"{row.State}".ToLowerInvariant()}"
+        + (DetailOf(row with { IsConfirmed = true, Problem = null }) is [_, ..] detail ? $": {detail}" : ""));
+
     public DocumentWriter Json() => s_fields.Json(Schema, this);
 
     /// <param name="advises">False if an undo follows, so that the reader need not act on a failure or a halt.</param>
-    public string Text(bool advises = true)
+    /// <param name="namesRisks">False if the reader has seen them already.</param>
+    public string Text(bool advises = true, bool namesRisks = true)
     {
         var table = new TextTable("SERVICE", "HOST", "STATE", "DETAIL");
 
@@ -116,16 +137,18 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             table.Add(Escaped(title), Escaped(host), $"{state}".ToLowerInvariant(), Escaped(note));
         }
 
-        var problems = Verdict.Problems.Where(problem => advises || problem != RolloutProblem.Failed);
-        var summary = Verdict.IsConfirmed
+        var summary = string.Concat(Risks.Where(_ => namesRisks).Select(risk => $"{risk}.\n")) + (Verdict.IsConfirmed
             ? Confirmation()
-            : string.Concat(problems.Select(problem => $"Not confirmed: {MessageOf(problem)}.\n"));
+            : string.Concat(Verdict.Problems.Select(problem => $"Not confirmed: {MessageOf(problem, advises)}.\n")));
         if (advises) summary += string.Concat(Halts.Select(halt => $"{halt}\n"));
         return Verdict.Services.Count > 0 ? $"{table}{summary}" : summary;
     }
 
     private static string? TurnOf(ServiceRow row) =>
         row.Report.Has(ServiceMarks.HasTurn) ? "held" : row.Report.Has(ServiceMarks.AwaitsTurn) ? "awaited" : null;
+
+    private static IEnumerable<string>? LacksOf(ServiceReport report) => !report.Has(ServiceMarks.NamesLacks) ? null
+        : s_lacks.Where(lack => report.Has(lack.Mark)).Select(lack => lack.Word);
 
     private static string DetailOf(ServiceRow row)
     {
@@ -135,9 +158,6 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
                 $"{Silence()}; before: {row.Report.Reason}",
             { State: ServiceState.Silent } => Silence(),
             _ when row.State != row.Report.State => "it has not applied the last change",
-            { State: ServiceState.Exited, Problem: RolloutProblem.Pending } =>
-                $"{row.Report.Reason} soon after its start, so its successor must run for "
-                + $"{ServiceReport.EarlyCrashMs / 1_000} s",
             { State: ServiceState.Current, IsConfirmed: true, Problem: not null } => Silence(),
             { State: ServiceState.Stopped, Problem: not null } => $"it counts for {SilentAfterSeconds} s, because it may be restarting",
             { State: ServiceState.Current, IsConfirmed: false } when row.Report.Has(ServiceMarks.IsStandby) =>
@@ -155,6 +175,13 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
     private static string Services(int count, string singular, string plural) =>
         count == 1 ? $"1 service {singular}" : $"{HumanText.Count(count)} services {plural}";
 
+    private string[] Note(Func<ServiceReport, bool> applies, string risk)
+    {
+        var services = Verdict.Services.Where(row => row.IsRunning && applies(row.Report));
+        var names = ServiceCensus.NamesOf(services.Select(row => row.Report.Process));
+        return names is null ? [] : [$"{risk}: {names}"];
+    }
+
     /// <summary>Also says what the confirmation does not cover.</summary>
     private string Confirmation()
     {
@@ -168,7 +195,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             text += $"Warning: {Spoken.And(missing)} did not answer, "
                 + "and may know of a service that the others do not.\n";
         var absent = Verdict.Services.Select(NameOf).Except(running.Select(NameOf)).Count();
-        return absent == 0 || Verdict.Goal.MinServices is not null
+        return absent == 0 || Verdict.Goal is { MinServices: not null } or { Before.Count: > 0 }
             ? text
             : $"{text}Warning: {Services(absent, "has", "have")} stopped or stopped reporting, and may have restarted "
                 + "with old values. Give --min the number of services that must run.\n";
@@ -176,7 +203,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         static (string, string) NameOf(ServiceRow row) => (row.Report.Process.Title, row.Report.Process.Host);
     }
 
-    private string MessageOf(RolloutProblem problem) => problem switch
+    private string MessageOf(RolloutProblem problem, bool advises = true) => problem switch
     {
         RolloutProblem.OldNodes =>
             "reports of services need release 0.6 on all nodes. Upgrade them: 'kvctl cluster status' shows their releases",
@@ -192,17 +219,19 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             $"{Spoken.And(NodesWith(ReportCoverage.Dropping))} dropped reports, because a token has too many services. "
             + "The nodes' logs name that token",
         RolloutProblem.RecordsUnread => $"the services' keys could not be read: {Failure ?? "no answer came in time"}",
-        RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed. "
-            + "If a change is the cause, correct it, or revert it with 'kvctl undo'",
+        RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed"
+            + (advises ? ". If a change is the cause, correct it, or revert it with 'kvctl undo'" : ""),
         RolloutProblem.Pending => $"{Services(CountOf(problem), "has", "have")} not confirmed the current values yet. "
             + (Verdict.Problems.Contains(RolloutProblem.Failed)
                 ? "The table says why"
-                : "The table says why. A --wait must cover the restart and the trial"),
+                : "The table says why. A --wait must cover the start and the trial of each instance in turn"),
         RolloutProblem.Lost => $"{Services(CountOf(problem), "has", "have")} exited or stopped reporting, "
             + "and not restarted. Check the hosts, or add --ignore-lost if that is intended",
         RolloutProblem.NoServices =>
             $"no running service{Called()} reports"
             + $"{(Verdict.Goal.Prefix is [] ? "" : $" for '{KeyText.Display(ShownPrefix)}'")}. {Others()}{Reporters}",
+        _ when Verdict.Shrunk is [var first, ..] => $"fewer instances of {Escaped(first)} run than before the change. "
+            + "Start them, or add --ignore-lost if that is intended",
         _ => $"only {Services(Verdict.Confirmed, "is", "are")} confirmed, "
             + $"and --min asks for {Verdict.Goal.MinServices}. {Others()}{Reporters}",
     };

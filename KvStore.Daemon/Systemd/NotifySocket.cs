@@ -23,12 +23,13 @@ internal sealed class NotifySocket : IDisposable
     public static NotifySocket? Open(string? name) =>
         name is ['/' or '@', _, ..] && Encoding.UTF8.GetByteCount(name) <= LongestPath ? new NotifySocket(name) : null;
 
+    /// <param name="rights">See <see cref="Datagram.Rights"/>.</param>
     /// <returns>Why the message could not be sent, or null.</returns>
-    public string? Send(string message)
+    public string? Send(string message, ReadOnlySpan<byte> rights = default)
     {
         try
         {
-            _socket.SendTo(Encoding.UTF8.GetBytes(message), _address);
+            Datagram.Send(_socket, _address.Serialize(), Encoding.UTF8.GetBytes(message), rights);
             return null;
         }
         catch (ObjectDisposedException)

@@ -40,6 +40,9 @@ internal sealed class FallbackFile(
     /// <summary>Whether <see cref="Command"/> has proven the copy that was loaded.</summary>
     public bool IsProvenByCommand { get; private set; }
 
+    /// <summary>How long the command that has proven the copy took to start, or null.</summary>
+    public TimeSpan? StartTime { get; private set; }
+
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     /// <summary>Repeats a refused read with a cluster id.</summary>
@@ -87,12 +90,12 @@ internal sealed class FallbackFile(
     }
 
     /// <param name="records">Those of each prefix, as the cluster stores them.</param>
-    public void Save(ScanRecord[][] records)
+    public void Save(ScanRecord[][] records, TimeSpan? startTime = null)
     {
         lock (_gate)
         {
             _unwritten = Copy = new FallbackCopy(_origin, Clock.GetUtcNow(), records);
-            _isProven = !SavesUntried;
+            (_isProven, StartTime) = (!SavesUntried, startTime);
             Write();
         }
     }
@@ -211,6 +214,7 @@ internal sealed class FallbackFile(
         (Copy, _older) = isUntried ? (stored.Untried, main) : (main, null);
         _isProven = stored.IsProven;
         IsProvenByCommand = _isProven && Command is not null && stored.HasCommand(ProvenCommand.Encode(Command));
+        StartTime = _isProven ? stored.StartTime : null;
         if (Copy is not null) return;
         Reject(stored.Main is { } other && other.Origin != _origin
             ? "it is for other prefixes, another cluster or an earlier cluster key"
@@ -253,7 +257,7 @@ internal sealed class FallbackFile(
             stored.ReplaceMain(Encoded(copy), isProven: !SavesUntried, accepted);
             if (Fits(stored.Untried) && !IsNewer(stored.Untried, copy)) stored.DeleteUntried();
             if (!SavesUntried && IsNewer(stored.Main, copy)) stored.ReplaceUntried(Encoded(stored.Main!));
-            if (!SavesUntried && Command is not null) stored.ReplaceCommand(ProvenCommand.Encode(Command));
+            if (!SavesUntried && Command is not null) stored.ReplaceCommand(ProvenCommand.Encode(Command, StartTime));
             return;
         }
 

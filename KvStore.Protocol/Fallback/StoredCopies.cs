@@ -52,6 +52,8 @@ internal sealed class StoredCopies : IDisposable
 
     public Acceptance Accepted { get; }
 
+    public TimeSpan? StartTime => ProvenCommand.StartTimeIn(CompanionBytes(_command));
+
     public void ReplaceMain(byte[] bytes, bool isProven, Acceptance accepted)
     {
         // The new mark must not make a void file count again.
@@ -75,11 +77,11 @@ internal sealed class StoredCopies : IDisposable
     public void DeleteUntried() => Delete(UntriedFile, FallbackCopy.Magic);
 
     /// <param name="command">See <see cref="ProvenCommand"/>.</param>
-    public bool HasCommand(byte[] command) => command.AsSpan().SequenceEqual(CompanionBytes(_command));
+    public bool HasCommand(byte[] command) => CompanionBytes(_command).AsSpan().StartsWith(command);
 
     public void ReplaceCommand(byte[] command)
     {
-        if (!HasCommand(command)) Replace(_command, ProvenCommand.Magic, command);
+        if (!command.AsSpan().SequenceEqual(CompanionBytes(_command))) Replace(_command, ProvenCommand.Magic, command);
     }
 
     public void DeleteCommand(byte[] command)

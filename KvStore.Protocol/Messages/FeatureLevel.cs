@@ -99,6 +99,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings <see cref="AccessToken.ReadsSinceMs"/>.</summary>
     internal const byte DatedRights = 8;
 
+    /// <summary>The level whose nodes let the readers of a prefix use its <see cref="Services.TurnKey"/>.</summary>
+    internal const byte DerivedTurns = 8;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.

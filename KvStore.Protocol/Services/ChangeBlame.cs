@@ -14,7 +14,7 @@ internal sealed class ChangeBlame(RolloutVerdict before, IReadOnlyList<WatchEven
     public bool Explains(RolloutVerdict after)
     {
         var current = before.Services.Where(row => row.State == ServiceState.Current).ToLookup(row => row.Name);
-        return after.FinalFailures.Any(failure => !failure.Report.Has(ServiceMarks.AwaitsTurn)
+        return after.FinalFailures.Any(failure => failure.Report.BlamesRecords
             && current[failure.Name].Any(row => FollowsFrom(row.Report, failure.Report)));
     }
 

@@ -8,6 +8,8 @@ internal sealed class ReportComposer
 {
     private const int MaxReasonBytes = 600;
     private const string Ellipsis = "...";
+    private const ServiceMarks OfFailure =
+        ServiceMarks.HasFailed | ServiceMarks.AwaitsTurn | ServiceMarks.HasCopyFailed;
 
     /// <summary>The bytes that the prefixes leave for a reason.</summary>
     private readonly int _room;
@@ -36,10 +38,11 @@ internal sealed class ReportComposer
     /// <returns>Whether the next report differs from the last. After the end, none does.</returns>
     public bool Set(ServiceStanding standing)
     {
-        var marks = standing.Marks | (_marks & (ServiceMarks.HasPassed | ServiceMarks.IsNested)) | standing.State switch
+        const ServiceMarks Lasting = ServiceMarks.HasPassed | ServiceMarks.IsNested | ServiceMarks.NamesLacks;
+        var marks = standing.Marks | (_marks & Lasting) | standing.State switch
         {
             ServiceState.Current => ServiceMarks.HasPassed,
-            ServiceState.Rejected => ServiceMarks.HasFailed,
+            ServiceState.Rejected when !standing.Marks.HasFlag(ServiceMarks.IsUnhealthy) => ServiceMarks.HasFailed,
             _ => ServiceMarks.None,
         };
         var sources = _report.Sources
@@ -58,7 +61,7 @@ internal sealed class ReportComposer
         Set(new ServiceStanding(state, [.. _report.Sources.Select(part => part.Digest)], reason)
         {
             Marks = _marks & (ServiceMarks.HasTurn
-                | (state == ServiceState.Exited ? ServiceMarks.HasFailed | ServiceMarks.AwaitsTurn : 0)),
+                | (state == ServiceState.Exited ? OfFailure : 0)),
         });
 
     /// <param name="nowMs">The time since the host's boot.</param>

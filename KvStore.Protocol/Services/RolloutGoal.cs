@@ -8,8 +8,16 @@ namespace KvStore.Protocol.Services;
 /// <param name="IgnoresLost">Whether a process may vanish without a successor.</param>
 internal sealed record RolloutGoal(byte[] Prefix, int? MinServices = null, bool IgnoresLost = false)
 {
-    /// <summary>If there are any, only these services are judged, and each must run.</summary>
+    /// <summary>If there are any, only these services count, and each must run.</summary>
     public IReadOnlyList<string> Names { get; init; } = [];
+
+    /// <summary>The <see cref="ReceivedReport.Name"/> of services that are judged although they do not count.</summary>
+    public IReadOnlySet<ulong> Others { get; init; } = new HashSet<ulong>();
+
+    /// <summary>The services before a deploy. Those that ran then must run afterwards.</summary>
+    public IReadOnlyList<ServiceRow> Before { get; init; } = [];
+
+    public bool Judges(ReceivedReport received) => Covers(received.Report.Process) || Others.Contains(received.Name);
 
     public bool Covers(ServiceProcess process) => Names.Count == 0 || Names.Any(process.IsCalled);
 }

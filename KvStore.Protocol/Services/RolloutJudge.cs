@@ -20,9 +20,6 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
     /// <summary>A confirmation outlasts the trial of a later change. Otherwise a busy prefix gets none.</summary>
     private readonly HashSet<(string, ulong)> _confirmed = [];
 
-    /// <summary>Those during the wait. The nodes forget one as soon as its successor has crashed, too.</summary>
-    private readonly Dictionary<(string, ulong), ReceivedReport> _earlyCrashes = [];
-
     private readonly Dictionary<ServiceSource, DigestHistory> _digests = [];
     private ServicesReply _reply = new([], []);
     private long _nowMs;
@@ -40,12 +37,10 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
     public void OnReply(ServicesReply reply, long askedMs)
     {
         (_reply, _nowMs) = (reply, askedMs);
-        foreach (var received in reply.Reports.Where(received => goal.Covers(received.Report.Process)))
+        foreach (var received in reply.Reports.Where(goal.Judges))
         {
             if (_reports.GetValueOrDefault(received.Key)?.Report.Sequence > received.Report.Sequence) continue;
-            var shifted = _reports[received.Key] = received.Shifted(askedMs);
-            if (waitBeganMs is not null && shifted.Report.IsEarlyCrash && IsNew(shifted))
-                _earlyCrashes[received.Key] = shifted;
+            _reports[received.Key] = received.Shifted(askedMs);
         }
 
         // Only the nodes know which tokens are revoked. They show it by no longer listing a replaced process.
@@ -69,26 +64,28 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
     {
         var confirmed = Confirm();
         if (goal.IgnoresLost) ForgetReplacedContainers(confirmed);
-        var restarted = RestartedCrashes();
-        var rows = _reports.Values
-            .Select(received => RowOf(received, confirmed.Contains(received.Key), restarted.Contains(received.Key)))
-            .ToList();
+        var rows = _reports.Values.Select(received => RowOf(received, confirmed.Contains(received.Key))).ToList();
         var running = _reports.Values.Where(received => confirmed.Contains(received.Key) && IsRunning(received))
             .ToList();
-        var together = CountTogether(running);
+        var together = CountTogether(running.FindAll(received => goal.Covers(received.Report.Process)));
+        var shrunk = Shrunk(rows);
         var absent = goal.Names.Where(name => !running.Exists(one => one.Report.Process.IsCalled(name))).ToList();
         var problems = ProblemsOfAnswer().Concat(rows.Select(row => row.Problem).OfType<RolloutProblem>()).ToHashSet();
         if (problems.Count == 0 && (together == 0 || absent.Count > 0)) problems.Add(RolloutProblem.NoServices);
-        if (problems.Count == 0 && together < goal.MinServices) problems.Add(RolloutProblem.TooFewServices);
+        if (problems.Count == 0 && (together < goal.MinServices || shrunk.Count > 0))
+            problems.Add(RolloutProblem.TooFewServices);
 
         // The cluster notices the end of an upgrade only some seconds after the last node has restarted.
         var staysOld = problems.Contains(RolloutProblem.OldNodes) && _nowMs - waitBeganMs > ServiceReport.SilentAfterMs;
-        List<ReceivedReport> failures = [.. FinalFailures(), .. RepeatedCrashes()];
-        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || failures.Count > 0;
+        var failures = FinalFailures();
+        var staysLost = problems.SetEquals([RolloutProblem.Lost])
+            && rows.TrueForAll(row => row.Problem is null || WasSilent(row));
+        var isFinal = problems.Count == 0 || _reply.IsRestricted || staysOld || staysLost || failures.Count > 0;
         return new RolloutVerdict(goal, rows, _reply.Nodes, [.. problems.Order()], together, isFinal)
         {
             HasWaited = waitBeganMs is not null,
             AbsentNames = absent,
+            Shrunk = shrunk,
             Reports = _reply.Reports,
             FinalFailures = failures,
         };
@@ -105,12 +102,29 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
         return Math.Max(together, Math.Min(running.Count, 1));
     }
 
+    /// <summary>It compares numbers, because a container returns under another host name.</summary>
+    private List<string> Shrunk(List<ServiceRow> rows)
+    {
+        var now = Instances(rows).ToDictionary();
+        return goal.IgnoresLost ? [] :
+            [.. Instances(goal.Before).Where(was => was.Value > now.GetValueOrDefault(was.Key)).Select(was => was.Key)];
+
+        static IEnumerable<KeyValuePair<string, int>> Instances(IEnumerable<ServiceRow> all) =>
+            all.Where(row => row.IsRunning).DistinctBy(row => row.Name).CountBy(row => row.Report.Process.Service);
+    }
+
+    /// <summary>A deploy does not wait for a host that was lost before it began.</summary>
+    private bool WasSilent(ServiceRow row) =>
+        goal.Before.Any(old => old.State == ServiceState.Silent && old.Report.Process == row.Report.Process);
+
     /// <summary>
     /// Returns the confirmed processes. A standby is one only while a confirmed process runs its program under its
     /// lock.
     /// </summary>
     private HashSet<(string, ulong)> Confirm()
     {
+        _confirmed.RemoveWhere(key => _reports.GetValueOrDefault(key)?.Report
+            .Has(ServiceMarks.HasFailed | ServiceMarks.IsUnhealthy) != false);
         var isStandby = _reports.Values.Where(Confirms).ToLookup(one => one.Report.Has(ServiceMarks.IsStandby));
         _confirmed.UnionWith(isStandby[false].Select(received => received.Key));
         var proven = _confirmed.Select(key => _reports[key]).Where(IsRunning).Select(received => received.Report)
@@ -150,9 +164,9 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
         if (UnreadSources.Count > 0) yield return RolloutProblem.RecordsUnread;
     }
 
-    private ServiceRow RowOf(ReceivedReport received, bool isConfirmed, bool isRestarted) => new(
+    private ServiceRow RowOf(ReceivedReport received, bool isConfirmed) => new(
         received.Token, received.Name, received.Report, _nowMs - received.ArrivedMs, StateOf(received),
-        isConfirmed, ProblemOf(received, isConfirmed, isRestarted));
+        isConfirmed, ProblemOf(received, isConfirmed));
 
     private ServiceState StateOf(ReceivedReport received) => received.Report switch
     {
@@ -164,41 +178,19 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
     };
 
     /// <summary>A recent stop counts, too. Otherwise a service could hide between a stop and a start.</summary>
-    private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed, bool isRestarted) =>
+    private RolloutProblem? ProblemOf(ReceivedReport received, bool isConfirmed) =>
         (received.IsRecent(_nowMs), received.Report.State) switch
         {
             (true, ServiceState.Rejected or ServiceState.Exited) => RolloutProblem.Failed,
             (true, _) => isConfirmed && !HasMissedReport(received) ? null : RolloutProblem.Pending,
-            (false, _) when isRestarted => IsAboutLatest(received) ? RolloutProblem.Pending : null,
             (false, ServiceState.Stopped) => null,
             (false, _) when HasFailedWithLatest(received) => RolloutProblem.Failed,
-            (false, _) => goal.IgnoresLost || IsStray(received.Report) ? null : RolloutProblem.Lost,
+            (false, _) => goal.IgnoresLost || received.Report.IsStray ? null : RolloutProblem.Lost,
         };
 
     /// <summary>A process may die after its confirmation, while the wait goes on for others.</summary>
     private bool HasMissedReport(ReceivedReport received) => waitBeganMs is not null && !received.Report.HasEnded
         && _nowMs - received.ArrivedMs > ServiceReport.IntervalMs + ServiceReport.TransitMs;
-
-    /// <summary>Returns the early crashes whose successors run, but may still crash in the same way.</summary>
-    private HashSet<(string, ulong)> RestartedCrashes()
-    {
-        var crashes = _reports.Values.Where(received => received.Report.IsEarlyCrash)
-            .ToLookup(received => received.Name);
-        return
-        [
-            .. _reports.Values.Where(received => crashes.Contains(received.Name) && IsRunning(received))
-                .GroupBy(received => received.Name)
-                .SelectMany(running => crashes[running.Key].Where(new Successors(running).Follow))
-                .Select(received => received.Key),
-        ];
-    }
-
-    /// <summary>
-    /// A run outside any unit that has never worked, as from a shell, says nothing about other records.
-    /// </summary>
-    private static bool IsStray(ServiceReport report) =>
-        report is { State: ServiceState.Exited, Process.Unit: "", IsLegacy: false }
-        && !report.Has(ServiceMarks.HasPassed);
 
     /// <summary>
     /// Returns the services that have rejected the latest records, or have ended with them if no restart helps. One
@@ -221,11 +213,6 @@ internal sealed class RolloutJudge(RolloutGoal goal, long? waitBeganMs = null)
                 });
             }).ToList();
     }
-
-    /// <summary>Returns the early crashes with the latest records, if one program has had several.</summary>
-    private IEnumerable<ReceivedReport> RepeatedCrashes() => _earlyCrashes.Values
-        .Where(crash => IsAboutLatest(crash) && !crash.Report.Has(ServiceMarks.AwaitsTurn))
-        .GroupBy(crash => crash.Report.Process.Program).Where(crashes => crashes.Count() > 1).SelectMany(all => all);
 
     /// <summary>A stop has a reason only if the program has ended by itself.</summary>
     private static bool HasEndedInTrial(ServiceReport report) => !report.Has(ServiceMarks.HasPassed)

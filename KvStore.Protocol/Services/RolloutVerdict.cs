@@ -39,7 +39,10 @@ internal enum RolloutProblem
 /// <param name="Problem">How it keeps the rollout from being confirmed, if it does.</param>
 internal sealed record ServiceRow(
     string Token, ulong Name, ServiceReport Report, long AgeMs, ServiceState State, bool IsConfirmed,
-    RolloutProblem? Problem);
+    RolloutProblem? Problem)
+{
+    public bool IsRunning => State < ServiceState.Stopped;
+}
 
 /// <summary>The state of a rollout at one moment.</summary>
 /// <param name="Confirmed">How many confirmed processes run together.</param>
@@ -53,6 +56,9 @@ internal sealed record RolloutVerdict(
 
     /// <summary>The names of the goal that no confirmed process has.</summary>
     public IReadOnlyList<string> AbsentNames { get; init; } = [];
+
+    /// <summary>The services that have fewer instances than before the deploy.</summary>
+    public IReadOnlyList<string> Shrunk { get; init; } = [];
 
     /// <summary>The last answer of the nodes, also with the services that the goal's names leave out.</summary>
     public IReadOnlyList<ReceivedReport> Reports { get; init; } = [];

@@ -28,4 +28,22 @@ internal enum ServiceMarks : ushort
 
     /// <summary>It cannot try the records yet, because it does not get the turn.</summary>
     AwaitsTurn = 64,
+
+    /// <summary>Its release sets the next two marks. Those before 0.8 do not.</summary>
+    NamesLacks = 128,
+
+    /// <summary>It restarts its program for a change without a turn.</summary>
+    LacksTurns = 256,
+
+    /// <summary>It restarts its program for a change, and has no health check.</summary>
+    LacksCheck = 512,
+
+    /// <summary>Its last check has failed, after its trial. That is not blamed on the records.</summary>
+    IsUnhealthy = 1024,
+
+    /// <summary>It has served with the records for as long as the first trial of a change lasts.</summary>
+    HasLasted = 2048,
+
+    /// <summary>Its program has crashed with the previous values, too, so an undo would not help.</summary>
+    HasCopyFailed = 4096,
 }

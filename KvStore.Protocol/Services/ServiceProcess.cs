@@ -21,15 +21,12 @@ internal sealed record ServiceProcess(ulong Id, string Host, string Unit, string
     /// <summary>What people call the service.</summary>
     public string Title => Unit is "" ? Program : Unit;
 
-    /// <summary>
-    /// Whether a user means this service. ".service" is optional, and a template stands for its instances.
-    /// </summary>
-    public bool IsCalled(string name)
-    {
-        var template = Unit.IndexOf('@') is var at and >= 0 ? $"{Unit[..at]}@.service" : Unit;
-        return name == Title || (Unit is not "" && (name == template || $"{name}.service" == Unit
-            || $"{name}.service" == template));
-    }
+    /// <summary>What all instances of the service are called. A template stands for its instances.</summary>
+    public string Service => Unit.IndexOf('@') is var at and >= 0 ? $"{Unit[..at]}@.service" : Title;
+
+    /// <summary>Whether a user means this service. ".service" is optional.</summary>
+    public bool IsCalled(string name) => name == Title || name == Service
+        || (Unit is not "" && ($"{name}.service" == Unit || $"{name}.service" == Service));
 
     /// <summary>Describes a run that begins now, in this process.</summary>
     public static ServiceProcess Start(string program)

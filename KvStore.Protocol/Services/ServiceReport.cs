@@ -32,11 +32,6 @@ internal sealed record ServiceReport(
     /// <summary>The time that a report is assumed to need at most on its way to any node.</summary>
     public const int TransitMs = 1_000;
 
-    /// <summary>
-    /// A process that crashes sooner after its start may be in a crash loop, although it passes each trial.
-    /// </summary>
-    public const int EarlyCrashMs = 60_000;
-
     private const long MaxTimeMs = 1L << 48;
     private const ulong HasMarks = 1UL << 63;
 
@@ -61,11 +56,13 @@ internal sealed record ServiceReport(
 
     public bool HasEnded => State is ServiceState.Stopped or ServiceState.Exited;
 
-    /// <summary>
-    /// Whether the process has passed a trial, and has then crashed within <see cref="EarlyCrashMs"/>.
-    /// </summary>
-    public bool IsEarlyCrash => State == ServiceState.Exited && UptimeMs <= EarlyCrashMs
-        && Has(ServiceMarks.HasPassed) && !Has(ServiceMarks.HasFailed);
+    /// <summary>Whether it is a run outside any unit that has never worked, as from a shell.</summary>
+    public bool IsStray =>
+        this is { State: ServiceState.Exited, Process.Unit: "", IsLegacy: false } && !Has(ServiceMarks.HasPassed);
+
+    /// <summary>Whether its program has failed with the records, and might work with the previous ones.</summary>
+    public bool BlamesRecords =>
+        Has(ServiceMarks.HasFailed) && !Has(ServiceMarks.AwaitsTurn | ServiceMarks.HasCopyFailed);
 
     /// <summary>Why no service can have sent this report, or null.</summary>
     public string? Fault =>

@@ -11,7 +11,7 @@ namespace KvStore.Protocol.Services;
 /// </summary>
 /// <param name="connect">
 /// Returns a client that routes, with the credentials of the watches. It is called until it succeeds. The client of a
-/// watch saves a connection. The reporter disposes the client when it ends.
+/// watch saves a connection.
 /// </param>
 /// <param name="program">The name of the program, without its arguments.</param>
 /// <param name="marks">Those that all reports have.</param>
@@ -27,10 +27,14 @@ internal sealed class ServiceReporter(
 
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _ended = NewSignal();
-    private readonly ReportComposer _composer = new(ServiceProcess.Start(program), sources, marks);
+    private readonly ReportComposer _composer =
+        new(ServiceProcess.Start(program), sources, marks | ServiceMarks.NamesLacks);
     private TaskCompletionSource _changed = NewSignal();
     private Task? _running;
     private KvClient? _client;
+
+    /// <summary>Whether the reporter disposes the client when it ends.</summary>
+    public bool OwnsClient { get; init; } = true;
 
     public ServiceProcess Process => _composer.Process;
 
@@ -75,7 +79,7 @@ internal sealed class ServiceReporter(
         await _ended.Task.ConfigureAwait(false);
         await repeating.WaitAsync(s_exitTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await stop.CancelAsync().ConfigureAwait(false);
-        if (_client is not null) await _client.DisposeAsync().ConfigureAwait(false);
+        if (OwnsClient && _client is not null) await _client.DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task RepeatAsync(CancellationToken stop)

@@ -5,8 +5,13 @@ namespace KvStore.Protocol.Services;
 /// <param name="Reason">See <see cref="ServiceReport.Reason"/>.</param>
 internal readonly record struct ServiceStanding(ServiceState State, RecordDigest[]? Digests, string Reason = "")
 {
+    /// <summary>The reason of a service that has not read its records yet.</summary>
+    public const string Starting = "it is starting";
+
     public ServiceMarks Marks { get; init; }
 
     /// <summary>Whether the service cannot write its fallback file.</summary>
     public bool IsUnsaved { get; init; }
+
+    public ServiceStanding With(ServiceMarks marks) => this with { Marks = Marks | marks };
 }

@@ -47,7 +47,6 @@ internal sealed class Successors
 
     /// <summary>
     /// A failure stays until a successor has passed a trial. Of a crash loop, only the first and the last failure stay.
-    /// An early crash stays until a successor has ended, or has run for longer.
     /// </summary>
     private static IEnumerable<ReceivedReport> Replaced(
         IEnumerable<ReceivedReport> olds, IEnumerable<ReceivedReport> news)
@@ -56,10 +55,8 @@ internal sealed class Successors
         var any = new Successors(news);
         var passed = new Successors(news.Where(next => next.Report.Has(ServiceMarks.HasPassed)));
         var failed = new Successors(news.Where(next => next.Report.Has(ServiceMarks.HasFailed)));
-        var lasting = new Successors(
-            news.Where(next => next.Report.HasEnded || next.Report.UptimeMs > ServiceReport.EarlyCrashMs));
         return olds.Where(old => old.Report.Has(ServiceMarks.HasFailed)
             ? passed.Follow(old) || (!old.Report.Has(ServiceMarks.HasPassed) && failed.Follow(old))
-            : (old.Report.IsEarlyCrash ? lasting : any).Follow(old));
+            : any.Follow(old));
     }
 }

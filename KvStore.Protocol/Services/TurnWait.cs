@@ -9,14 +9,18 @@ internal sealed record TurnWait(string Host, string Remedy)
 {
     public const string Waiting = "waiting for its turn";
 
+    /// <summary>A sentence ends with the remedy after these words.</summary>
+    public const string BeforeCommand = "run on a node: ";
+
     private const string BeforeHost = $"{Waiting}, which ", AfterHost = " has",
-        BeforeRemedy = "; if that host is lost, run on a node: ";
+        BeforeRemedy = $"; if that host is lost, {BeforeCommand}";
 
     public string Detail => BeforeHost + Host + AfterHost;
 
-    public static TurnWait? Of(ServiceReport report) =>
-        report.Has(ServiceMarks.AwaitsTurn) && report.Reason.StartsWith(BeforeHost, StringComparison.Ordinal)
-        && report.Reason[BeforeHost.Length..].Split(AfterHost + BeforeRemedy, 2) is [var host, var remedy]
+    public static TurnWait? Of(ServiceReport report) => report.Has(ServiceMarks.AwaitsTurn) ? Of(report.Reason) : null;
+
+    public static TurnWait? Of(string reason) => reason.StartsWith(BeforeHost, StringComparison.Ordinal)
+        && reason[BeforeHost.Length..].Split(AfterHost + BeforeRemedy, 2) is [var host, var remedy]
             ? new(host, remedy)
             : null;
 

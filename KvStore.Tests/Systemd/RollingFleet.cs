@@ -11,12 +11,12 @@ namespace KvStore.Tests.Systemd;
 /// </summary>
 internal sealed partial class RollingFleet : IDisposable
 {
-    public const int TrialSeconds = 3;
-
     private const string Shop = """
         #!/bin/sh
         echo "$MODE" >> /var/cache/shop/starts
         [ "$MODE" != exits ] || exit 0
+        sleep "$(cat /srv/start-time)"
+        case $MODE in late*) (sleep "${MODE#late}"; kill -9 $$) & esac
         exec gunicorn --chdir /srv --bind "0.0.0.0:$PORT" --preload --log-level error app:serve
         """;
 
@@ -25,26 +25,32 @@ internal sealed partial class RollingFleet : IDisposable
         mode = os.environ["MODE"]
         assert mode != "crashes"
         def serve(environ, respond):
-            respond("500 Sick" if mode == "sick" else "200 OK", [])
+            if mode == "redirects" and environ["PATH_INFO"] == "/health": respond("301 Moved", [("Location", "/ok")])
+            else: respond("500 Sick" if mode == "sick" else "200 OK", [])
             return [mode.encode()]
         """;
 
     /// <summary>
-    /// Each line has the number of instances that serve, and whether a request through nginx has succeeded.
+    /// Each line has the number of instances that serve, and whether a GET and a POST through nginx have succeeded.
     /// </summary>
     private const string Client = """
         import time, urllib.request
-        def works(host):
-            try: return urllib.request.urlopen(f"http://{host}/", timeout=10).status == 200
+        def works(host, body=None):
+            try: return urllib.request.urlopen(f"http://{host}/", body, timeout=10).status == 200
             except OSError: return False
         while True:
-            line = f"{sum(works(f'host{n}:8080') for n in (1, 2, 3))} {int(works('127.0.0.1'))}"
+            serving = sum(works(f'host{n}:8080') for n in (1, 2, 3))
+            line = f"{serving} {int(works('127.0.0.1'))} {int(works('127.0.0.1', b'order'))}"
             with open("/root/requests", "a") as log: print(line, file=log)
             time.sleep(0.05)
         """;
 
-    public RollingFleet()
+    private readonly string _options;
+
+    /// <param name="options">Further ones for `exec`.</param>
+    public RollingFleet(string options)
     {
+        _options = options;
         try
         {
             Cluster.Form();
@@ -61,11 +67,13 @@ internal sealed partial class RollingFleet : IDisposable
 
     public IReadOnlyList<SystemdHost> Hosts => Cluster.Hosts;
 
+    public static string DeployCommand =>
+        GuideCommand().Match(Manual.Examples.Read("docs/how-to/deploy-a-change.md")).Value;
+
     /// <summary>The guide's command, with a token that may only write the prefix.</summary>
-    public static string Deploy(string mode, string wait = "50s") =>
+    public static string Deploy(string mode, string wait = "3m") =>
         $"mkdir -p /root/{mode}; cd /root/{mode}; printf 'PORT=8080\\nMODE={mode}\\n' > shop.env; "
-        + "KVCTL_TOKEN_FILE=/root/token "
-        + GuideCommand().Match(Manual.Examples.Read("docs/how-to/deploy-a-change.md")).Value.Replace("3m", wait);
+        + $"KVCTL_TOKEN_FILE=/root/token {DeployCommand.Replace("3m", wait)}";
 
     /// <summary>Forgets what the client and the instances have recorded.</summary>
     public void Reset()
@@ -74,11 +82,11 @@ internal sealed partial class RollingFleet : IDisposable
         foreach (var host in Hosts) host.Run(": > /var/cache/shop/starts");
     }
 
-    public (int FewestServing, int Failed, int Sent) Requests()
+    public (int FewestServing, int Failed, int FailedPosts, int Sent) Requests()
     {
         var lines = Hosts[0].Run("cat /root/requests").Split('\n');
-        return (lines.Min(line => int.Parse(line[..1], CultureInfo.InvariantCulture)), lines.Count(
-            line => line[^1] == '0'), lines.Length);
+        return (lines.Min(line => int.Parse(line[..1], CultureInfo.InvariantCulture)),
+            lines.Count(line => line[2] == '0'), lines.Count(line => line[4] == '0'), lines.Length);
     }
 
     /// <summary>The hosts on which the program has started since <see cref="Reset"/>.</summary>
@@ -89,14 +97,37 @@ internal sealed partial class RollingFleet : IDisposable
         foreach (var host in Hosts) host.Run("curl -fsS localhost:8080").ShouldBe(mode, host.Name);
     }
 
+    /// <summary>Runs a command on the first host, for as long as a deploy may take.</summary>
+    public ProcessResult Operate(string command) => Hosts[0].Try(command, timeout: TimeSpan.FromMinutes(14));
+
     /// <summary>Runs a command on the first host, beside the test.</summary>
     public Task<ProcessResult> Begin(string command) =>
-        Task.Factory.StartNew(() => Hosts[0].Try(command), TaskCreationOptions.LongRunning);
+        Task.Factory.StartNew(() => Operate(command), TaskCreationOptions.LongRunning);
 
     public void GiveToken(SystemdHost host, string name)
     {
-        var token = Hosts[0].Run($"kvctl token create {name} --prefix {{shop}}/rollout --read-prefix {{shop}}/env/");
+        var token = Hosts[0].Run($"kvctl token create {name} --read-prefix {{shop}}/env/");
         host.Install("/etc/kvd/tokens/shop", token, "600");
+    }
+
+    /// <summary>Runs the instances under `register`, behind the upstream that the guide generates.</summary>
+    public void Register()
+    {
+        var guide = new HowTo("register-services.md");
+        Hosts[0].Run("sed -i -e '/^upstream/,/^}/d' -e 's,http://shop,http://web,' /etc/nginx/conf.d/shop.conf");
+        Hosts[0].Install("/usr/local/bin/upstreams", guide["/usr/local/bin/upstreams"], "755");
+        Hosts[0].Install("/etc/systemd/system/upstreams.service", guide["upstreams.service"]);
+        foreach (var host in Hosts)
+        {
+            const string Rights = "--role write --prefix web/ --read-prefix {shop}/env/";
+            Hosts[0].Run($"kvctl token update {host.Name} {Rights} --yes");
+            var register = $"kvctl register web/%H {host.Address}:8080 --check http://localhost:8080/health";
+            host.Run($"sed -i 's, -- , -- {register} -- ,' /etc/systemd/system/shop.service");
+            host.Run("systemctl daemon-reload; systemctl restart shop");
+        }
+
+        Hosts[0].Run("systemctl start upstreams");
+        Eventually.Holds(() => Hosts[0].Try("kvctl services {shop}/ --min 3 --wait 30s"), wait => wait.ExitCode == 0);
     }
 
     public void Dispose() => Cluster.Dispose();
@@ -108,13 +139,14 @@ internal sealed partial class RollingFleet : IDisposable
     {
         Hosts[0].Run("kvctl put {shop}/env/PORT 8080; kvctl put {shop}/env/MODE first");
         Hosts[0].Run("umask 077; kvctl token create deploy --prefix {shop}/env/ > /root/token");
-        var unit = new HowTo("configure-a-service.md")["shop.service"].Replace(" -- ", $" --trial {TrialSeconds}s -- ");
+        var unit = new HowTo("configure-a-service.md")["shop.service"].Replace(" -- ", $" {_options} -- ");
         foreach (var host in Hosts)
         {
             GiveToken(host, host.Name);
             host.Install("/etc/systemd/system/shop.service", unit);
             host.Install("/usr/bin/shop", Shop, "755");
             host.Install("/srv/app.py", App);
+            host.Install("/srv/start-time", "0");
             host.Run("systemctl start shop");
         }
 

@@ -13,6 +13,7 @@ namespace KvStore.Tests.Systemd;
 internal sealed class RolloutUnitTests
 {
     private const string Confirmed = @"(shop\.service +host\d +current\n)+.*Confirmed: 3 services";
+    private const string TurnKey = "kvd-turns/shop.service/{shop}/env/";
     private const string Wait = "kvctl services {shop}/env/ --service shop --min 3 --wait 55s";
 
     private RollingFleet _fleet = null!;
@@ -24,7 +25,7 @@ internal sealed class RolloutUnitTests
     {
         if (SystemdCluster.BlockedReason() is { } reason) Assert.Ignore(reason);
         if (!File.Exists("/usr/bin/gunicorn")) Assert.Ignore("gunicorn is not installed");
-        _fleet = new RollingFleet();
+        _fleet = new RollingFleet("--trial 3s");
     }
 
     [OneTimeTearDown]
@@ -37,20 +38,21 @@ internal sealed class RolloutUnitTests
     public void A_good_change_stops_one_instance_at_a_time_and_fails_no_request()
     {
         var clock = Stopwatch.StartNew();
-        Expect(Operator.Try(RollingFleet.Deploy("good")), 0, Confirmed);
+        Expect(_fleet.Operate(RollingFleet.Deploy("good")), 0, Confirmed);
         Report("good", clock);
         Arrived("good");
         _fleet.Requests().Failed.ShouldBe(0);
+        Operator.Try("kvctl node safe-to-stop host1 host2 host3").Error.ShouldContain("lose their last instance: shop");
         _fleet.Hosts.Select(host => host.Run("cat /var/cache/shop/starts")).ShouldAllBe(starts => starts == "good");
     }
 
     [TestCase("crashes", "exited with 1")]
     [TestCase("exits", "exited with 0")]
-    [TestCase("sick", "the check exited with 22")]
+    [TestCase("sick", @"the check got status 500 for \d+.* s \(see --trial\)")]
     public void A_bad_change_reaches_one_instance_and_is_undone(string mode, string failure)
     {
         var (before, clock) = (Operator.Run("kvctl get {shop}/env/MODE --quorum"), Stopwatch.StartNew());
-        var deploy = Operator.Try(RollingFleet.Deploy(mode));
+        var deploy = _fleet.Operate(RollingFleet.Deploy(mode));
         Report(mode, clock);
         Expect(deploy, 10, $"rejected +{failure}; changed: MODE.*undone\\. 3 services run the previous values\\.\n$");
         deploy.Out.ShouldMatch(@"behind +waiting for its turn, which host\d has\n");
@@ -75,9 +77,9 @@ internal sealed class RolloutUnitTests
         holder.Run("systemctl kill -s STOP shop kvd");
         var other = _fleet.Hosts.First(host => host != holder);
         Expect(await deploy, 10,
-            $"{holder.Name} has the turn.*kvctl delete '{{shop}}/rollout'.*kvctl undo.*still in place");
-        other.Try("kvctl check").Out.ShouldMatch("^KVD WARNING: .*sudo kvctl delete '{shop}/rollout'");
-        other.Try("kvctl doctor").Out.ShouldContain("wait for their turn");
+            $"{holder.Name} has the turn.*kvctl delete '{TurnKey}'.*kvctl undo.*still in place");
+        other.Try("kvctl check").Out.ShouldMatch($"^KVD WARNING: .*sudo kvctl delete '{TurnKey}'");
+        other.Try("kvctl doctor").Out.ShouldContain($"\n  sudo kvctl delete '{TurnKey}'\n");
         _fleet.Restarted().ShouldBeSubsetOf([holder]);
 
         // A reboot keeps the machine id, and changes the boot id.
@@ -123,12 +125,12 @@ internal sealed class RolloutUnitTests
     }
 
     [Test]
-    public async Task Of_two_deploys_at_once_the_later_one_wins_and_neither_undoes_the_other()
+    public async Task A_second_deploy_waits_for_the_first_and_neither_undoes_the_other()
     {
         var first = _fleet.Begin(RollingFleet.Deploy("one"));
         _ = Holder();
-        Expect(Operator.Try(RollingFleet.Deploy("two")), 0, Confirmed);
-        Expect(await first, 10, "another writer has changed the keys");
+        Expect(_fleet.Operate(RollingFleet.Deploy("two")), 0, Confirmed);
+        (await first).Out.ShouldMatch("(and the services run them|another writer has changed the keys).\n$");
         Arrived("two");
     }
 
@@ -160,7 +162,7 @@ internal sealed class RolloutUnitTests
         _fleet.AllServe(mode);
         _fleet.Requests().FewestServing.ShouldBe(2);
         Eventually.Holds(
-            () => Operator.Try("kvctl get {shop}/rollout --quorum").ExitCode == 3, what: "the turn is free");
+            () => Operator.Try($"kvctl get {TurnKey} --quorum").ExitCode == 3, what: "the turn is free");
     }
 
     private void Report(string mode, Stopwatch clock) =>

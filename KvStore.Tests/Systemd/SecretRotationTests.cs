@@ -7,7 +7,7 @@ using static KvStore.Tests.Systemd.SystemdCluster;
 
 namespace KvStore.Tests.Systemd;
 
-/// <summary>The recipe of docs/how-to/store-secrets.md, and its fallback file, under a real systemd.</summary>
+/// <summary>The guides for secrets and deploys together, and the fallback file, under a real systemd.</summary>
 [TestFixture]
 [Parallelizable]
 [Slow]
@@ -19,9 +19,9 @@ internal sealed class SecretRotationTests
 
     private const string Shop = """
         #!/bin/sh
-        [ "$PORT" != bad ] || exit 3
-        echo "$DB_PASSWORD$PORT" >> /var/log/shop
-        exec sleep infinity
+        [ "$MODE" != bad ] || exit 3
+        echo "$DB_PASSWORD$MODE" >> /var/log/shop
+        exec /usr/bin/python3 -m http.server --directory /srv --bind 127.0.0.1 "$PORT" 2> /dev/null
         """;
 
     /// <summary>A plain value, which shows that the search finds what a place contains.</summary>
@@ -45,7 +45,7 @@ internal sealed class SecretRotationTests
         "curl -fsS http://127.0.0.1:7401/ http://127.0.0.1:7401/status.json http://127.0.0.1:7401/metrics",
         "cat /proc/[0-9]*/cmdline || true",
         "systemctl show shop",
-        "find /tmp /var/tmp /run /root/config -type f -exec cat {} + || true",
+        "find /tmp /var/tmp /run /root/shop.env -type f -exec cat {} + || true",
     ];
 
     private readonly HowTo _page = new("store-secrets.md");
@@ -67,9 +67,13 @@ internal sealed class SecretRotationTests
         Eventually.Holds(
             () => host.Run("cat /var/log/shop") == string.Join('\n', s_passwords),
             what: "the service restarts");
+        var deploy = host.Try(
+            $"cd /root; echo POOL=5 >> shop.env; {RollingFleet.DeployCommand}", timeout: TimeSpan.FromMinutes(4));
+        deploy.ExitCode.ShouldBe(0, $"{deploy}");
+        host.Run("tail -n 1 /var/log/shop").ShouldBe(s_passwords[1], "the deploy keeps the password");
         host.Run("systemctl show --property NRestarts --value shop").ShouldBe("0");
         Eventually.Holds(
-            () => host.Try($"grep -qF -e \"$(sed -n 3p /root/config/env/DB_PASSWORD)\" {Fallback}").ExitCode == 0,
+            () => host.Try($"grep -qF -e \"$(grep DB_ /root/shop.env | cut -d' ' -f6)\" {Fallback}").ExitCode == 0,
             what: "the new password is saved");
         host.Run($"stat -c %a {Fallback}").ShouldBe("600");
 
@@ -88,10 +92,10 @@ internal sealed class SecretRotationTests
 
     private static void SurviveBadValue(SystemdHost host)
     {
-        foreach (var cause in (string[])["kvctl put {shop}/env/PORT bad", "systemctl restart shop"])
+        foreach (var cause in (string[])["kvctl put {shop}/env/MODE bad", "systemctl restart shop"])
         {
-            AwaitStart(host, cause, port: "");
-            AwaitStatus(host, "using the fallback copy of .* old.*exited with status 3; changed: PORT");
+            AwaitStart(host, cause, mode: "");
+            AwaitStatus(host, "using the fallback copy of .* old.*exited with status 3; changed: MODE");
         }
     }
 
@@ -103,14 +107,14 @@ internal sealed class SecretRotationTests
             kvctl --token-file /root/token exec --env '{Variables}' --fallback {Fallback} -- printenv PLAIN
             """);
         withoutDns.Out.ShouldBe($"{Plain}\n", withoutDns.Error);
-        AwaitStart(host, "systemctl restart shop", port: "");
+        AwaitStart(host, "systemctl restart shop", mode: "");
         AwaitStatus(host, "using the fallback copy of .* old.*the cluster is unavailable; waiting for the cluster");
 
         // The cluster still has the bad value.
         foreach (var each in cluster.Hosts) each.Run("systemctl start --no-block kvd");
         cluster.AwaitWritable();
         Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "2", what: "the service falls back again");
-        AwaitStart(host, "kvctl put {shop}/env/PORT 8081", port: "8081");
+        AwaitStart(host, "kvctl put {shop}/env/MODE fast", mode: "fast");
         AwaitStatus(host, "running '/usr/bin/shop'");
     }
 
@@ -122,10 +126,10 @@ internal sealed class SecretRotationTests
         s_passwords.Where(host.Run("journalctl --no-pager").Contains).ShouldBeEmpty();
     }
 
-    private static void AwaitStart(SystemdHost host, string cause, string port)
+    private static void AwaitStart(SystemdHost host, string cause, string mode)
     {
         host.Run($": > /var/log/shop; {cause}");
-        Eventually.Holds(() => host.Run("cat /var/log/shop"), log => log == s_passwords[1] + port);
+        Eventually.Holds(() => host.Run("cat /var/log/shop"), log => log == s_passwords[1] + mode);
         host.Run("systemctl show -P NRestarts shop").ShouldBe("0");
     }
 
@@ -143,15 +147,16 @@ internal sealed class SecretRotationTests
         Eventually.Holds(
             () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")),
             what: "all nodes are up");
-        host.Run($"kvctl history enable {{shop}}/; kvctl put {{shop}}/env/PLAIN {Plain}");
+        host.Run($"kvctl history enable {{shop}}/; printf 'PLAIN={Plain}\\nPORT=8080' > /root/shop.env");
+        host.Install("/srv/health", "ok");
         host.Run("kvctl cluster ca > /root/ca.pem");
         host.Run(@"kvctl token create page --role read --all-keys "
             + @"| sed -E 's|^kvd://[^:]*:([^@]*)@.*|\1|' > /root/bearer");
-        var token = host.Run("kvctl token create shop --prefix {shop}/rollout --read-prefix {shop}/env/");
+        var token = host.Run("kvctl token create shop --read-prefix {shop}/env/");
         host.Install("/etc/kvd/tokens/shop", token, "600");
         host.Run($"cd /root\n{_page["identity.sh"]}");
         host.Install($"{Units}/shop.service", new HowTo("configure-a-service.md")["shop.service"]);
-        host.Install($"{Units}/shop.service.d/age.conf", _page.Unchecked("shop.service.d/age.conf"));
+        host.Install($"{Units}/shop.service.d/age.conf", _page["shop.service.d/age.conf"]);
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Install("/usr/bin/shop", Shop, "755");
         host.Install("/var/log/shop", "", "666");

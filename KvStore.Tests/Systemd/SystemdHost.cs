@@ -60,7 +60,7 @@ internal sealed class SystemdHost : ITestProcess, IDisposable
     }
 
     /// <summary>Runs a shell command as root.</summary>
-    public ProcessResult Try(string command, string input = "")
+    public ProcessResult Try(string command, string input = "", TimeSpan? timeout = null)
     {
         // After a power cut, the pid may belong to another process.
         if (!IsOn) throw new InvalidOperationException($"{Name} is off");
@@ -68,7 +68,7 @@ internal sealed class SystemdHost : ITestProcess, IDisposable
         return new ProcessRunner("nsenter", [.. enter, "sh", "-ec", command])
         {
             Input = Encoding.UTF8.GetBytes(input),
-            Timeout = s_commandTimeout,
+            Timeout = timeout ?? s_commandTimeout,
         }.Run();
     }
 

@@ -254,7 +254,7 @@ internal sealed class SystemdTests
 
         var script = $"#!/bin/sh\necho \"$(id -u) ${{PORT:-none}} $({Values})\" >> /var/log/shop\nexec sleep infinity";
         Install("shop", script, _ => new HowTo("configure-a-service.md").Unchecked("shop.service"));
-        SaveToken("shop", "--prefix {shop}/rollout --read-prefix {shop}/env/");
+        SaveToken("shop", "--read-prefix {shop}/env/");
         host.Install("/var/log/shop", "", "666");
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Run("systemctl start shop");
@@ -264,7 +264,7 @@ internal sealed class SystemdTests
         Eventually.Holds(() => host.Run("wc -l < /var/log/shop") == "2", what: "the service restarts");
         host.Run("systemctl stop shop; systemctl show --property Result --property NRestarts shop | sort").ShouldBe("NRestarts=0\nResult=success");
 
-        host.Run($"sed -i 's/ --restart-on-change//; s/--rolling.* true//' {Units}/shop.service");
+        host.Run($"sed -i 's/ --restart-on-change//; s/--check true//' {Units}/shop.service");
         host.Run("systemctl daemon-reload; systemctl start shop");
         Eventually.Holds(
             () => host.Try("cat /proc/$(systemctl show --property MainPID --value shop)/comm").Out == "sleep\n",

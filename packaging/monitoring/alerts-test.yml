@@ -383,8 +383,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
-              summary: "Services of kvd that have rejected their values: 2"
-              action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
+              summary: "Services of kvd that reject their values, or fail their check: 2"
+              action: "'sudo kvctl services' names them and the reason. If a change is the cause, revert it with 'kvctl undo'."
       - eval_time: 9m
         alertname: KvdServiceRejected
       - eval_time: 4m

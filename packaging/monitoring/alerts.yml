@@ -186,8 +186,8 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "Services of {{ $labels.job }} that have rejected their values: {{ $value }}"
-          action: "'sudo kvctl services' names them and the reason. Correct the change, or revert it with 'kvctl undo'."
+          summary: "Services of {{ $labels.job }} that reject their values, or fail their check: {{ $value }}"
+          action: "'sudo kvctl services' names them and the reason. If a change is the cause, revert it with 'kvctl undo'."
 
       # One crash leaves an exited process for about 20 s, if the service restarts.
       - alert: KvdServiceLost

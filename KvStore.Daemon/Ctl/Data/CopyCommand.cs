@@ -10,6 +10,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Client.Listing;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
@@ -124,7 +125,8 @@ internal sealed class CopyCommand : CtlCommand
             await foreach (var record in source)
             {
                 if (record.Lease != 0) leased++;
-                else wanted.Add(PutOf(record, [.. to, .. record.Key.Span[from.Length..]]));
+                else if (!TurnKey.Contains(record.Key.Span))
+                    wanted.Add(PutOf(record, [.. to, .. record.Key.Span[from.Length..]]));
             }
         }
         catch (FormatException tooLarge)

@@ -10,6 +10,7 @@ using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
@@ -117,7 +118,7 @@ internal sealed class ExportCommand : CtlCommand
             foreach (var record in page.Records)
             {
                 if (record.Lease != 0) leased++;
-                else take(record);
+                else if (!TurnKey.Contains(record.Key.Span)) take(record);
             }
         }
 

@@ -97,14 +97,20 @@ internal sealed class SyncCommand : CtlCommand
 
         context.RetryBriefly();
         await using var client = await (wait is null ? context.ConnectAsync() : context.ConnectToAllAsync());
+        var deploy = wait is not { } time ? null : new Deploy(client, goal, time, context)
+        {
+            Undoes = parse.GetValue(_undo),
+            EqualsSource = EqualsSourceAsync,
+            Compares = key => key.Span.StartsWith(prefix) && !source.IsExcluded(key.ToArray()),
+        };
+        if (deploy is not null) await deploy.AwaitCalmAsync();
         var (plan, writes, extra) = await CompareAsync(client, _plan.DetailOf(parse, context));
         Doubt?[] doubts =
             [KeyPrefix.EmptyPartOf(prefix), source.DoubtOf(plan), needsEquality && !checks ? DoubtOfWait(extra) : null];
         if (!isPlan) await DoubtAsync();
         if (!prunes && !needsEquality && extra.Count > 0)
             context.Say($"kvctl: the source lacks {Named(extra)}. Only --prune deletes such keys");
-        var deploy = wait is { } time ? new Deploy(client, goal, time, EqualsSourceAsync, context) : null;
-        if (deploy is not null && writes.Count > 0) await deploy.PrepareAsync(plan, parse.GetValue(_undo));
+        if (deploy is not null) await deploy.PrepareAsync(plan, writes.Count > 0);
         var run = new PlanRun(client, plan, prefix, context)
         {
             IsPlan = isPlan,

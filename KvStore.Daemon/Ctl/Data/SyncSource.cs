@@ -68,6 +68,8 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
         return isFolder ? puts : [.. puts.Where(put => !IsExcluded(put.Key.ToArray()))];
     }
 
+    public bool IsExcluded(byte[] key) => new PathPatterns(Patterns).Match(NameOf(key), isDirectory: false);
+
     /// <summary>Takes the excluded keys out of a plan, so that they are neither pruned nor extra.</summary>
     public void Exclude(KeyPlan plan)
     {
@@ -124,8 +126,6 @@ internal sealed class SyncSource(string path, byte[] prefix, CtlContext context)
     private static string AndMore(int count) => count > 1 ? $" and {HumanText.Count(count - 1)} more" : "";
 
     private string Shown(string name) => $"'{KeyText.Display(Encoding.UTF8.GetBytes(Path.Join(path, name)))}'";
-
-    private bool IsExcluded(byte[] key) => new PathPatterns(Patterns).Match(NameOf(key), isDirectory: false);
 
     private string NameOf(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(prefix.Length));
 

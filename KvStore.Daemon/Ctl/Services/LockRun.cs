@@ -6,6 +6,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services;
 
@@ -37,6 +38,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     public async Task<bool> AcquireAsync(byte[]? value, bool waitsForPlainRecord)
     {
         Blocker = null;
+        ProgramSocket.Tell(new LockUse($"'{_name}'", IsWaiting: true), context);
         _client ??= await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
         _status.Show($"waiting for the lock {_name}");
         var options = new LockOptions
@@ -92,6 +94,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     /// <returns>Null if the lock was lost, which has been reported.</returns>
     public async Task<ChildExit?> RunAsync(ChildCommand command)
     {
+        ProgramSocket.Tell(new LockUse($"'{_name}'", IsWaiting: false), context);
         var fence = Held.Fence.ToString(CultureInfo.InvariantCulture);
         var holding = $"holding the lock {_name} with fencing token {fence}";
         if (!_status.HasSaid) _status.Show(holding);

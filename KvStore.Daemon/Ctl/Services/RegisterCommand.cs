@@ -11,6 +11,12 @@ namespace KvStore.Daemon.Ctl.Services;
 /// <summary>`register KEY VALUE... -- CMD`: records that exist while a command runs.</summary>
 internal sealed class RegisterCommand : CtlCommand
 {
+    /// <summary>How long a load balancer gets to drop the program, after the deletion of its records.</summary>
+    private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>In an outage, a stop waits only this long for that deletion.</summary>
+    private static readonly TimeSpan s_deletionLimit = TimeSpan.FromSeconds(3);
+
     private readonly Argument<string[]> _pairs = Symbols.Operands("KEY VALUE", "the records; each value is taken literally");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the records outlive");
     private readonly Option<string?> _check = HealthCheck.Option("keep the records only");
@@ -28,7 +34,8 @@ internal sealed class RegisterCommand : CtlCommand
     public override string Details =>
         "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. "
         + "kvctl writes each record whenever its key is absent, and overwrites nothing. "
-        + "--check runs every 2s, and three failures in a row delete the records. The exit status is that of CMD.";
+        + "--check runs every 2s, and three failures in a row delete the records. "
+        + "At a stop, kvctl deletes them 2s before it signals CMD. The exit status is that of CMD.";
 
     public override bool IsService => true;
 
@@ -55,15 +62,19 @@ internal sealed class RegisterCommand : CtlCommand
             {
                 Stop = registration.Refused,
                 StopTimeout = ChildOptions.UsualStopTimeout,
-                OnEnded = registration.Withdraw,
+                BeforeStop = () => DrainAsync(registration.WithdrawAsync()),
+                OnEnded = () => _ = registration.WithdrawAsync(),
             };
             return (await ChildProcess.RunAsync(command, options, context), registration.Refusal);
         }
     }
 
-    /// <summary>
-    /// The records go as soon as kvctl is told to stop, so that a load balancer can drain the program.
-    /// </summary>
+    private static async Task DrainAsync(Task deletion)
+    {
+        await deletion.WaitAsync(s_deletionLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(s_drainTime);
+    }
+
     private static async Task<(ChildExit, KvException? Refusal)> RunCheckedAsync(
         ChildCommand command, CheckedRegistration registration, CtlContext context)
     {
@@ -74,7 +85,8 @@ internal sealed class RegisterCommand : CtlCommand
         {
             Stop = refused.Token,
             StopTimeout = ChildOptions.UsualStopTimeout,
-            OnStarted = _ => keeping = Task.Run(KeepAsync),
+            OnStarted = () => keeping = Task.Run(KeepAsync),
+            BeforeStop = () => registration.WasListed ? DrainAsync(keeping) : Task.CompletedTask,
             OnEnded = () => _ = ended.CancelAsync(),
         };
         var running = ChildProcess.RunAsync(command, options, context);

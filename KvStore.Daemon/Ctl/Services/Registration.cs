@@ -54,8 +54,8 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         }
     }
 
-    /// <summary>Begins to delete the records. The descendants of a command may take long to end.</summary>
-    public void Withdraw() => _ = _stop.CancelAsync();
+    /// <summary>Deletes the records. The command and its descendants may take long to end.</summary>
+    public Task WithdrawAsync() => Task.WhenAll(_stop.CancelAsync(), _keeping);
 
     public async ValueTask DisposeAsync()
     {

@@ -28,7 +28,7 @@ internal sealed class RightsOptions
         Symbols.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
 
     public Option<string[]> ReadPrefixes { get; } =
-        Symbols.Repeated("--read-prefix", "PREFIX", "with --prefix: also let the token read keys with this prefix");
+        Symbols.Repeated("--read-prefix", "PREFIX", "let the token only read keys with this prefix");
 
     /// <summary>An older node would take the request for malformed, and name no remedy.</summary>
     /// <exception cref="KvException">A member may run an older release.</exception>
@@ -61,6 +61,13 @@ internal sealed class RightsOptions
             ? throw new KvException(KvError.InvalidRequest, fault, Outcome.NotApplied)
             : result;
     }
+
+    /// <summary>As <see cref="ApplyTo"/>, but a token with only read prefixes gets the role read.</summary>
+    public AccessToken Create(AccessToken unlimited, ParseResult parse) =>
+        parse.GetValue(Role) is null or AccessRole.Read && BytesOf(parse.GetValue(Prefixes)) is null
+        && BytesOf(parse.GetValue(ReadPrefixes)) is { } read
+            ? ApplyTo(unlimited with { Role = AccessRole.Read, Prefixes = read }, parse) with { ReadPrefixes = [] }
+            : ApplyTo(unlimited, parse);
 
     /// <summary>Collects the doubts about each prefix that gives the token a new right.</summary>
     public static async Task CheckNewPrefixesAsync(

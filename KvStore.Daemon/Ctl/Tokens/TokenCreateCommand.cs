@@ -31,9 +31,11 @@ internal sealed class TokenCreateCommand : AdminCommand
         AddOptions(_rights.Role, _rights.Prefixes, _rights.ReadPrefixes, _allKeys, _expires, _secretFile, _ifAbsent);
         AddOptions(Doubt.Option());
         Exclusive(_allKeys, _rights.Prefixes);
+        Exclusive(_allKeys, _rights.ReadPrefixes);
     }
 
-    public override string Details => "The roles read and write need --prefix or --all-keys.";
+    public override string Details =>
+        "The roles read and write need --prefix or --all-keys. With --read-prefix alone, the role is read.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -43,7 +45,7 @@ internal sealed class TokenCreateCommand : AdminCommand
         if (name == AccessToken.Anybody && file is not null) throw new UsageException($"the token {name} has no secret: leave out --secret-file");
         var secret = name == AccessToken.Anybody ? [] : file is null ? TokenLine.DrawSecret() : TokenLine.SecretOf(name, file);
         var unlimited = new AccessToken(name, AccessRole.Write) { Hash = AccessToken.HashOf(secret) };
-        var token = _rights.ApplyTo(unlimited, parse);
+        var token = _rights.Create(unlimited, parse);
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
         TokenName.RefuseSecret(name, known, KvError.InvalidRequest);

@@ -128,7 +128,7 @@ _kvctl() {
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --check --rolling --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --map-names --allow --age-identity --wait --restart-on-change --settle --stop-timeout --fallback --trial --check --rolling --no-rolling --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --rolling --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'services') asks=keys words='--wait --min --service --ignore-lost --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

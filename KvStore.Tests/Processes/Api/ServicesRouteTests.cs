@@ -110,7 +110,7 @@ internal sealed class ServicesRouteTests
         seen.ShouldContain("payroll");
         seen.ShouldNotContain("hidden/");
 
-        Eventually.Holds(() => Kvctl.Run(monitor, "check"), check => check.ExitCode == 0 && NamesBoth(check));
+        Eventually.Holds(() => Kvctl.Run(monitor, "check"), check => check.ExitCode == 1 && NamesBoth(check));
         Eventually.Holds(() => Kvctl.Run(monitor, "doctor"), NamesBoth);
         string[] metrics = ["kvd_services{state=\"rejected\"}", "kvd_services_unsaved"];
         foreach (var node in _cluster.Nodes)

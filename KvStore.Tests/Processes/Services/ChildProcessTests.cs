@@ -114,7 +114,7 @@ internal sealed class ChildProcessTests : ServiceFixture
     }
 
     [TestCase("lock", "")]
-    [TestCase("exec --restart-on-change --env", "/")]
+    [TestCase("exec --restart-on-change --yes --env", "/")]
     [TestCase("watch", "/")]
     public void A_stop_lets_a_program_behind_a_script_finish(string verb, string suffix)
     {
@@ -129,7 +129,8 @@ internal sealed class ChildProcessTests : ServiceFixture
     {
         string[] stubborn = ["--", "sh", "-c", "(trap '' TERM; echo running; exec sleep 600); true"];
         using var registered = Start(["register", Key, "up", .. stubborn]).Prints("running");
-        using var service = Start(["exec", "--env", $"{Key}/", "--restart-on-change", .. stubborn]).Prints("running");
+        using var service = Start(["exec", "--env", $"{Key}/", "--restart-on-change", "--yes", .. stubborn])
+            .Prints("running");
         registered.Signal(SigTerm);
         service.Signal(SigTerm);
         WaitForValue(Key, null);
@@ -141,7 +142,7 @@ internal sealed class ChildProcessTests : ServiceFixture
     public void A_stop_kills_a_descendant_after_the_stop_timeout_and_says_so()
     {
         using var service = Start(
-            "exec", "--env", Key, "--restart-on-change", "--stop-timeout", "1s", "--",
+            "exec", "--env", Key, "--restart-on-change", "--yes", "--stop-timeout", "1s", "--",
             "sh", "-c", "(trap '' TERM; echo running; exec sleep 600); true");
         service.Prints("running").Signal(SigTerm);
         service.End().Error.ShouldMatch("killing the processes that '.*sh' has left");
@@ -229,7 +230,7 @@ internal sealed class ChildProcessTests : ServiceFixture
     }
 
     [TestCase("lock $KEY")]
-    [TestCase("exec --env $KEY/")]
+    [TestCase("exec --yes --env $KEY/")]
     public void An_ignored_SIGPIPE_stays_ignored(string wrapper)
     {
         if (File.Exists($"{KvdBinary.Path}.dll")) Assert.Ignore("only a native build knows what it has inherited");

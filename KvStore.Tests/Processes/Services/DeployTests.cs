@@ -12,7 +12,7 @@ internal sealed class DeployTests : RollingFixture
     private static string Records => Cluster.OutputOf("export", Env, "--format", "env");
 
     [Test]
-    public void An_undo_reverts_replaced_added_and_deleted_keys_without_a_history()
+    public void An_undo_reverts_replaced_added_and_deleted_keys()
     {
         Cluster.Done("put", $"{Env}OLD", "kept", "--ttl", "1h");
         var (before, expiry) = (Records, ExpiryOf("OLD"));
@@ -29,11 +29,11 @@ internal sealed class DeployTests : RollingFixture
     {
         Fleet(1);
         Deploy("A=bad").End().Out.ShouldEndWith("is still in place.\n");
-        var repeat = Deploy("A=bad", Undo).End();
-        (repeat.ExitCode, Records).ShouldBe((10, "A=bad"));
+        (Deploy("A=bad").End().ExitCode, Records).ShouldBe((10, "A=bad"));
 
         // The service was not current before this change, so its failure says nothing about it.
-        Deploy("A=bad\nB=1", Undo).End().Out.ShouldEndWith("the failure may have another cause.\n");
+        for (var run = 0; run < 2; run++)
+            Deploy("A=bad\nB=1", Undo).End().Out.ShouldEndWith("the failure may have another cause.\n");
         Deploy("A=2\nB=1", Undo).End().ExitCode.ShouldBe(0);
     }
 
@@ -47,7 +47,7 @@ internal sealed class DeployTests : RollingFixture
         string[] sync = ["sync", folder, SharedCluster.Prefix, "--prune", "--yes"];
         var undone = Cluster.Operate([.. sync, "--wait", "2m", Undo]).Out;
         undone.ShouldEndWith("2 services run the previous values.\n");
-        undone.ShouldNotContain("kvctl undo");
+        undone.Split("kvctl undo").Length.ShouldBe(2, "only the write names its undo");
         Cluster.Done(sync);
         Shows("rejected");
         Cluster.OutputOf(sync).ShouldNotContain(TurnKey);
@@ -55,18 +55,66 @@ internal sealed class DeployTests : RollingFixture
     }
 
     [Test]
-    public void Crashes_soon_after_the_trial_are_undone_and_a_deploy_warns_of_missing_instances()
+    public void A_deploy_with_too_few_instances_writes_nothing_unless_the_others_have_failed()
     {
-        BackgroundProcess[] fleet = [.. Enumerable.Range(0, 2).Select(_ => Instance(
-            "exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--", "sh", "-c",
-            "echo $A; read x; exit 3"))];
-        Confirm();
-        var deploy = Deploy("A=2", Undo, "--min", "3").Prints("--min asks for 3 services, but only 2");
-        foreach (var instance in fleet) instance.Prints("1\n2\n");
-        Table(table => table.Contains("current  (2 processes)", StringComparison.Ordinal));
-        foreach (var instance in fleet) instance.Type("\n");
-        deploy.Prints("Records reverted: 1");
+        Fleet(1);
+        var refused = Deploy("A=2", "--min", "2").End();
+        (refused.ExitCode, Records).ShouldBe((5, "A=1"), $"{refused}");
+        Eventually.Holds(() => Kvctl.Run(Token, "exec", "--env", Env, "--restart-on-change", "--", "false") is not null
+            && Cluster.Operate("services", Env).Out.Contains("exited", StringComparison.Ordinal));
+        using var repair = Deploy("A=2", "--min", "2").Prints("Records added");
+        Records.ShouldBe("A=2");
+    }
+
+    [Test]
+    public void A_deploy_waits_for_a_start_names_the_risks_and_logs_each_event()
+    {
+        Exec(0, "--no-rolling").Prints("1\n");
+        Table(table => table.Contains("sh ", StringComparison.Ordinal));
+        var run = Deploy("A=bad", Undo).End();
+        run.Error.ShouldMatch("(?s)Without turns.*Without --check.*sh on .*: trial: exited with 3; changed: A");
+        run.Out.ShouldContain("Not confirmed: 1 service has failed.\n");
         Records.ShouldBe("A=1");
+    }
+
+    [Test]
+    public void A_change_that_breaks_another_service_is_undone_also_by_the_rerun_of_a_killed_job()
+    {
+        Fleet(1);
+        Instance("exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--", "sleep", "600");
+        Confirm();
+        string[] sync = ["sync", Cluster.PathOf($"{Name}.env"), Env, "--wait", "2m", "--service", "sleep", Undo];
+        Deploy("A=bad", sync[^3..]).End().Out.ShouldContain("is undone");
+        using var job = BackgroundProcess.Kvctl(Cluster.TokenFor($"{Name}-job", Env), sync);
+        job.Prints("To undo: kvctl undo").Kill();
+        var rerun = Cluster.Operate(sync);
+        (rerun.ExitCode, Records).ShouldBe((10, "A=1"), $"{rerun}");
+        rerun.Error.ShouldContain("undoing the command");
+    }
+
+    [Test]
+    public void A_service_that_was_broken_before_is_excused_also_in_a_rerun()
+    {
+        Fleet(1);
+        Instance("exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--", "sleep", "600");
+        Confirm();
+        Put("bad");
+        Shows("rejected");
+        File.WriteAllText(Cluster.PathOf($"{Name}.env"), "A=bad\nB=1\n");
+        for (var run = 0; run < 2; run++)
+            Cluster.Done("sync", Cluster.PathOf($"{Name}.env"), Env, "--wait", "2m", "--service", "sleep", Undo);
+    }
+
+    [Test]
+    public void Instances_that_run_another_writers_value_do_not_confirm_a_deploy()
+    {
+        var fleet = Fleet(2);
+        fleet[1].Signal(BackgroundProcess.SigStop);
+        var deploy = Deploy("A=2");
+        fleet[0].Prints("1\n2\n");
+        Put("1");
+        fleet[1].Signal(BackgroundProcess.SigCont);
+        deploy.End().Out.ShouldEndWith("another writer has changed the keys.\n");
     }
 
     [Test]
@@ -94,7 +142,7 @@ internal sealed class DeployTests : RollingFixture
     }
 
     [Test]
-    public void An_undo_waits_for_the_end_of_an_outage()
+    public void A_deploy_outlasts_an_outage_and_then_undoes_its_change()
     {
         using var cluster = new KvdCluster(ClusterOptions.Failover);
         cluster.Done("put", "e/A", "1");
@@ -104,9 +152,9 @@ internal sealed class DeployTests : RollingFixture
         File.WriteAllText(cluster.PathOf("bad.env"), "A=bad\n");
         using var deploy = BackgroundProcess.Kvctl(
             cluster.Endpoints, "sync", cluster.PathOf("bad.env"), "e/", "--wait", "2m", Undo);
-        service.End();
+        deploy.Prints("a second attempt follows");
         foreach (var node in cluster.Nodes.Skip(1)) node.Stop();
-        deploy.Prints("waiting for the cluster");
+        service.Prints("the watch is stale");
         KvdProcess.Start(cluster.Nodes.Skip(1));
         deploy.Prints("Records reverted: 1");
         cluster.OutputOf("get", "e/A", "--quorum").ShouldBe("1");
@@ -115,14 +163,12 @@ internal sealed class DeployTests : RollingFixture
     private static string? ExpiryOf(string name) =>
         Cluster.Operate("get", Env + name, "--quorum", "--json").Json.GetProperty("expires_at").GetString();
 
-    /// <summary>As a program, so that no history records it.</summary>
     private static BackgroundProcess Deploy(string source, params string[] options)
     {
         var (file, token) = (Cluster.PathOf($"{Name}.env"), Cluster.PathOf($"{Name}.token"));
         File.WriteAllText(file, $"{source}\n");
         if (!File.Exists(token)) File.WriteAllText(token, Cluster.TokenFor($"{Name}-deploy", Env));
         string[] wait = options.Contains("--wait") ? [] : ["--wait", "2m"];
-        return new(["KVCTL_MANUAL=false", "kvctl", "--token-file", token, "sync", file, Env,
-            .. wait, .. options]);
+        return new(["kvctl", "--token-file", token, "sync", file, Env, .. wait, .. options]);
     }
 }

@@ -133,20 +133,14 @@ internal sealed class EncryptedValueTests : ServiceFixture
         result.Error.ShouldContain("/A.age': it would be A");
     }
 
-    [Test]
-    public void Exec_names_the_ciphertext_of_another_tool()
+    [TestCase("printf 'ENC[AES256_GCM,data:YWJj]'", "--age-identity own", "with sops.*encrypt it with age", "ENC[")]
+    [TestCase("echo one | age -a -e -i own", "", "with age.*--age-identity FILE", "-----BEGIN AGE")]
+    public void Exec_passes_ciphertext_on_only_with_yes(string writer, string options, string error, string start)
     {
-        var result = Script("printf 'ENC[AES256_GCM,data:YWJj]' | put A; kvctl exec --env $KEY/ --age-identity own -- printenv A");
-        result.Out.ShouldStartWith("ENC[");
-        result.Error.ShouldContain("A is encrypted with sops, and stays so");
-    }
-
-    [Test]
-    public void Without_an_identity_exec_warns()
-    {
-        var result = Script("echo one | age -a -e -i own | put A; kvctl exec --env $KEY/ -- printenv A");
-        result.Out.ShouldStartWith("-----BEGIN AGE");
-        result.Error.ShouldBe("kvctl: A is encrypted, and stays so without --age-identity FILE\n");
+        var refused = Script($"{writer} | put A; kvctl exec --env $KEY/ {options} -- printenv A");
+        (refused.ExitCode, refused.Out).ShouldBe((5, ""));
+        refused.Error.ShouldMatch($"(?s){error}.*--yes");
+        Script($"kvctl exec --env $KEY/ {options} --yes -- printenv A").Out.ShouldStartWith(start);
     }
 
     [Test]

@@ -45,9 +45,20 @@ internal sealed class ExecCommandTests : ServiceFixture
     [Test]
     public void A_file_that_is_no_program_is_not_given_to_a_shell()
     {
-        var result = Shell("f=$(mktemp); trap 'rm $f' EXIT; echo 'echo started' > $f; chmod +x $f; kvctl exec --env $KEY/ -- $f");
+        var result = Shell("f=$(mktemp); trap 'rm $f' EXIT; echo 'echo started' > $f; chmod +x $f; "
+            + "kvctl exec --env $KEY/ --yes -- $f");
         (result.ExitCode, result.Out).ShouldBe((126, ""));
         result.Error.ShouldContain("no key begins with");
+    }
+
+    [Test]
+    public void A_start_without_any_variable_is_refused()
+    {
+        Put("A", "1");
+        var refused = Run("exec", "--env", $"{Key}-typo/", "--", "echo", "started");
+        (refused.ExitCode, refused.Out).ShouldBe((2, ""));
+        refused.Error.ShouldMatch("(?s)no key begins with .*-typo/.*--yes");
+        Run("exec", "--env", $"{Key}-typo/", "--env", Prefix, "--", "printenv", "A").Out.ShouldBe("1\n");
     }
 
     [Test]
@@ -109,8 +120,7 @@ internal sealed class ExecCommandTests : ServiceFixture
         Put("prod/DB_HOST", "two");
         service.Prints("two 1\n");
         Run("delete", "--prefix", $"{Prefix}prod/").ExitCode.ShouldBe(0);
-        Put("port", "2");
-        service.Prints("two 2\n").Out.ShouldBe("one 1\ntwo 1\ntwo 2\n");
+        service.Prints("base 1\n").Out.ShouldBe("one 1\ntwo 1\nbase 1\n");
     }
 
     [Test]

@@ -72,11 +72,11 @@ internal sealed class FallbackTests
         (second.End().ExitCode, second.Out).ShouldBe((0, "start 2\n"));
     }
 
-    [TestCase("$LOCK & exec sleep 600", false)]
-    [TestCase("$LOCK & sleep 600", false)]
+    [TestCase("env -u KVCTL_EXEC_SOCKET $LOCK & exec sleep 600", false)]
+    [TestCase("exec timeout 1d $LOCK", true)]
     [TestCase("echo starting; $LOCK 2>&1 | cat", true)]
     [TestCase("exec kvctl register lock/up-$$ 1 -- $LOCK", true)]
-    public void Only_a_command_that_does_nothing_but_wait_for_a_lock_is_a_standby(string script, bool isStandby)
+    public void A_command_that_waits_for_a_lock_is_a_standby_behind_any_wrapper(string script, bool isStandby)
     {
         var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock", "--all-keys"));
         using var holder = BackgroundProcess.Kvctl(token, "lock", key, "--", "sh", "-c", "echo held; read x")
@@ -85,12 +85,40 @@ internal sealed class FallbackTests
             token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", _path, "--trial", "3s", "--",
             "sh", "-c", script.Replace("$LOCK", $"kvctl lock {key} -- sleep 600", StringComparison.Ordinal));
         var table = Eventually.Holds(
-            () => _cluster.Operate("services", Prefix).Out, text => Regex.IsMatch(text, @"\nsh +\S+ +current"));
+            () => _cluster.Operate("services", Prefix).Out,
+            text => Regex.IsMatch(text, @"\nsh +\S+ +(current|.*standby)"));
         (table.Contains("standby", StringComparison.Ordinal), Saved).ShouldBe((isStandby, isStandby ? null : "1"));
     }
 
     [Test]
-    public void An_override_that_was_empty_at_the_start_may_become_empty_again()
+    public void A_standby_saves_what_the_holder_has_proven()
+    {
+        var (key, token) = ($"lock/{Name}", _cluster.OutputOf("token", "create", $"{Name}-lock", "--all-keys"));
+        using var holder = Instance($"{_path}-holder").Prints("held");
+        using var standby = Instance(_path);
+        _cluster.Done("services", Prefix, "--min", "2", "--wait", "2m");
+        (Saved, standby.Out).ShouldBe(("1", ""));
+
+        BackgroundProcess Instance(string file) => BackgroundProcess.Kvctl(
+            token, "exec", "--env", Prefix, "--restart-on-change", "--fallback", file, "--trial", "2s", "--",
+            "kvctl", "lock", key, "--", "sh", "-c", "echo held; exec sleep 600");
+    }
+
+    [Test]
+    public void A_crash_soon_after_the_trial_saves_the_previous_values_again()
+    {
+        using var service = Start();
+        Eventually.Holds(() => Saved == "1");
+        Put("A", "2");
+        Eventually.Holds(() => Saved == "2");
+        service.Type("3\n");
+        service.Prints("start 1\nstart 2\nstart 1\nstart 2\n").Type("3\n");
+        service.Prints("start 2\nstart 1\nstart 2\nstart 1\n");
+        Saved.ShouldBe("1");
+    }
+
+    [Test]
+    public void An_override_that_becomes_empty_is_dropped()
     {
         using var service = BackgroundProcess.Kvctl(
             _token, "exec", "--env", Prefix, "--env", $"{Prefix}host/", "--restart-on-change", "--trial", "10ms",
@@ -198,12 +226,10 @@ internal sealed class FallbackTests
         using var service = BackgroundProcess.Kvctl(
             _token, [.. exec, "--restart-on-change", "--trial", "10ms", "--", "sh", "-c", Service]);
         Eventually.Holds(() => File.Exists(_path));
+        service.Kill();
         var proven = File.ReadAllBytes(_path);
         _cluster.Done("delete", $"{Prefix}host/A");
-        service.Prints("if that is intended, restart the service").Prints("start 2\n");
-        var job = Kvctl.Run(_token, [.. exec, "--", "printenv", "A"]);
-        job.Error.ShouldContain("this start drops its old variables");
-        (job.Out, service.Out).ShouldBe(("1\n", "start 2\n"));
+        Kvctl.Run(_token, [.. exec, "--", "printenv", "A"]).Out.ShouldBe("1\n");
         File.ReadAllBytes(_path).ShouldBe(proven);
     }
 

@@ -16,7 +16,7 @@ internal sealed class HealthCheckTests : ServiceFixture
     [TestCase("[ $no_proxy = .example.com,localhost,127.0.0.1,::1 ] && [ $NO_PROXY = $no_proxy ]")]
     [TestCase("head -c 20000000 /dev/zero; head -c 20000000 /dev/zero >&2")]
     [TestCase("[ -z \"$(cat)\" ]")]
-    [TestCase("echo >> $MARKER; [ $(wc -l < $MARKER) = 3 ]")]
+    [TestCase("echo >> $MARKER; [ $(wc -l < $MARKER) -ge 3 ]")]
     public void A_check_that_succeeds_passes_the_trial_and_leaves_the_streams_alone(string check)
     {
         using var service = Exec(check);
@@ -30,7 +30,7 @@ internal sealed class HealthCheckTests : ServiceFixture
     {
         using var service = Exec("sleep 600 & echo $! > $MARKER; setsid sleep 600 & echo $! >> $MARKER");
         Shows("current");
-        Pids().ShouldAllBe(pid => StateOf(pid) == null);
+        Pids()[..2].ShouldAllBe(pid => StateOf(pid) == null);
     }
 
     [Test]
@@ -49,7 +49,7 @@ internal sealed class HealthCheckTests : ServiceFixture
         string check, string failure, string error)
     {
         using var service = Exec(check);
-        Shows($"rejected  the check {failure}\n");
+        Shows($"rejected  the check {failure} for 3 s (see --trial)\n");
         service.Error.Split('\n').Count(line => line.EndsWith(error, StringComparison.Ordinal))
             .ShouldBe(1, service.Error);
         File.Exists($"{Marker}.fallback").ShouldBeFalse();
@@ -58,6 +58,31 @@ internal sealed class HealthCheckTests : ServiceFixture
         if (failure.EndsWith("127", StringComparison.Ordinal)) return;
         File.WriteAllText(Marker, "");
         Shows("current");
+    }
+
+    [Test]
+    public void A_check_that_fails_after_the_trial_changes_only_the_report()
+    {
+        File.WriteAllText(Marker, "");
+        using var service = Exec("test -e $MARKER");
+        Shows("current");
+        File.Delete(Marker);
+        Shows("rejected  the check exited with 1 after its trial");
+        Eventually.Holds(() => Run("check").Out, line => line.Contains("fail their health check"));
+        File.WriteAllText(Marker, "");
+        Shows("current");
+        service.Error.ShouldNotContain("stopping");
+    }
+
+    [Test]
+    public void A_registered_program_gets_its_signal_only_after_its_record_is_gone([Values] bool isChecked)
+    {
+        using var service = Start([
+            "register", Key, "up", .. isChecked ? (string[])["--check", "true"] : [], "--", "sh", "-c",
+            $"trap 'kvctl get {Key} --quorum; exit $?' TERM; echo running; sleep 600 & wait"]).Prints("running");
+        WaitForValue(Key, "up");
+        service.Signal(SigTerm);
+        service.End().ExitCode.ShouldBe(3);
     }
 
     [Test]

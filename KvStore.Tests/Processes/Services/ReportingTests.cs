@@ -34,7 +34,7 @@ internal sealed class ReportingTests : ServiceFixture
         Run("delete", "--prefix", Prefix).ExitCode.ShouldBe(0);
         Shows("behind: no key is left under .*; if that is intended, restart the service");
         Put("A", "2");
-        Shows("trial: ");
+        Shows("trial: it has the turn");
         service.Prints("stopping\n").Type("\n");
         Shows("current: ");
         service.Prints("start 2\n").Signal(BackgroundProcess.SigTerm);
@@ -82,18 +82,18 @@ internal sealed class ReportingTests : ServiceFixture
         service.End().Out.ShouldBe("start\nstart\nstart\nstart\n");
     }
 
-    [TestCase("exit 3", 3)]
-    [TestCase("exit 0", 0)]
-    [TestCase("kill $$", 143)]
-    public void An_end_in_the_trial_of_a_change_is_a_failure_that_ends_a_wait(string end, int status)
+    [TestCase("exit 3", "exited with 3")]
+    [TestCase("exit 0", "exited with 0")]
+    [TestCase("kill $$", "was ended by signal 15")]
+    public void An_end_in_the_trial_of_a_change_is_a_failure_that_ends_a_wait(string end, string failure)
     {
         Put("A", "1");
-        using var service = Exec($"[ $A = 1 ] || {end}; read x", "3s");
+        using var service = Exec($"echo $A; [ $A = 1 ] || {end}; read x", "3s");
         Shows("current: ");
         Put("A", "2");
-        service.End().ExitCode.ShouldBe(status);
         var wait = Run("services", Prefix, "--ignore-lost", "--wait", "1h");
-        wait.Out.ShouldMatch("(?s)exited .*changed: A.*1 service has failed");
+        wait.Out.ShouldMatch($"(?s)rejected +{failure}; changed: A.*1 service has failed");
+        service.Prints("1\n2\n1\n2\n1\n");
     }
 
     [Test]
@@ -127,7 +127,7 @@ internal sealed class ReportingTests : ServiceFixture
     {
         var prefixes = Enumerable.Range(0, 3)
             .SelectMany(i => (string[])["--env", $"{Prefix}{i}{new string('p', 1_400)}/"]);
-        var run = Run(["exec", .. prefixes, "--restart-on-change", "--", "true"]);
+        var run = Run(["exec", .. prefixes, "--restart-on-change", "--yes", "--", "true"]);
         run.Error.ShouldContain("'kvctl services' will not list this service");
         run.ExitCode.ShouldBe(0);
     }
@@ -144,10 +144,11 @@ internal sealed class ReportingTests : ServiceFixture
     }
 
     [TestCase("LD_PRELOAD", "true", "a key is refused")]
+    [TestCase("folder/", "true", "its prefixes have no keys")]
     [TestCase("A", $"missing --password {Secret}", "cannot start the program")]
     public void A_start_that_fails_is_reported(string key, string program, string reason)
     {
-        Put(key, Secret);
+        Put(key, key.EndsWith('/') ? "" : Secret);
 
         // kvctl gives the report only a second, so this restarts it as systemd would.
         Shows($"exited: {reason}", () => Run("exec", "--env", Prefix, "--restart-on-change", "--", program));

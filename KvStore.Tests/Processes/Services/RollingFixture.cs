@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes.Services;
 
 /// <summary>
-/// Instances of one service under one host name, with the token of the guide. The value "bad" crashes them.
+/// Instances of one service under one host name, with a token that may write a turn. The value "bad" crashes them.
 /// </summary>
 internal abstract class RollingFixture
 {

@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes.Services;
 
 /// <summary>
-/// What `--rolling` must let through. `RolloutUnitTests` has the restarts and the reboot of a holder.
+/// What turns must let through. `RolloutUnitTests` has the restarts and the reboot of a holder.
 /// </summary>
 [Parallelizable]
 internal sealed class RollingTests : RollingFixture
@@ -14,7 +14,7 @@ internal sealed class RollingTests : RollingFixture
     public void In_a_halt_instances_still_start_and_an_undo_restarts_none_that_has_the_old_values()
     {
         var fleet = Fleet(3);
-        var plain = Exec(3).Prints("1\n");
+        var plain = Exec(3, "--no-rolling").Prints("1\n");
         Confirm();
         Put("bad");
         Shows("has failed. Correct or undo the change, or repair and restart that service. "
@@ -28,6 +28,26 @@ internal sealed class RollingTests : RollingFixture
         Eventually.Holds(() => Cluster.Operate("get", TurnKey, "--quorum").ExitCode == 3);
         fleet.Count(instance => instance.Out == "1\n").ShouldBe(2);
         Cluster.Operate("undo", "--prefix", TurnKey, "--json").Out.ShouldNotContain("change_id");
+    }
+
+    [Test]
+    public void Without_any_option_a_bad_value_reaches_one_instance_of_each_service_with_a_token_that_only_reads()
+    {
+        Token = Cluster.OutputOf("token", "create", $"{Name}-reader", "--read-prefix", Env);
+        string[] programs = ["sh", "sh", "sh", "bash"];
+        var fleet = Array.ConvertAll(programs, program => Instance(
+            "exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--", program, "-c",
+            "echo $A; [ $A != bad ] || exit 3; exec sleep 600"));
+        Confirm();
+        Put("bad");
+        Table(table => Regex.Count(table, " rejected ") == 2).ShouldContain($"delete 'kvd-turns/sh/{Env}'");
+        Eventually.Holds(() => fleet.Count(instance => instance.Out == "1\nbad\n1\nbad\n1\n") == 2);
+        fleet.Count(instance => instance.Out == "1\n").ShouldBe(2);
+        Cluster.OutputOf("export", "kvd-turns/").ShouldBeEmpty();
+        Cluster.Done("snapshot", "save", Cluster.PathOf($"{Name}.snapshot"), "--no-pause");
+        Cluster.OutputOf("snapshot", "export", Cluster.PathOf($"{Name}.snapshot"), "kvd-turns/").ShouldBeEmpty();
+        Put("2");
+        Confirm();
     }
 
     [Test]
@@ -62,11 +82,11 @@ internal sealed class RollingTests : RollingFixture
         var (first, second) = (Rolling(0, "--env", $"{SharedCluster.Prefix}host/"), Rolling(1));
         Confirm();
         Cluster.Done("delete", $"{SharedCluster.Prefix}host/B");
-        Shows("no key is left");
+        first.Prints("1x\n1\n");
         foreach (var value in (string[])["2", "3"])
         {
             Put(value);
-            first.Prints($"{value}x\n");
+            first.Prints($"{value}\n");
             second.Prints($"{value}\n");
         }
     }
@@ -97,7 +117,7 @@ internal sealed class RollingTests : RollingFixture
     public void A_token_without_the_right_keeps_the_program_running_and_names_the_update(string rights)
     {
         Token = Cluster.OutputOf(["token", "create", $"{Name}-narrow", .. rights.Replace("ENV", Env).Split(' ')]);
-        var instance = Rolling(0).Prints("--rolling cannot apply changes");
+        var instance = Rolling(0).Prints("cannot take its turn");
         Confirm();
         Put("2");
         var remedy = Regex.Match(Shows("rejected"), "sudo kvctl (token update .*)").Groups[1].Value;

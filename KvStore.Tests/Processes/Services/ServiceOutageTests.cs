@@ -17,14 +17,16 @@ internal sealed class ServiceOutageTests
         foreach (var node in cluster.Nodes.Skip(1)) node.Kill();
         Kvctl.Run(cluster.Endpoints, "watch", "k").Error.ShouldContain("a watch needs the primary");
         using (var withoutMajority = Start("lock", "other", "--", "true")) withoutMajority.Prints("waiting for the cluster");
-        Start("exec", "--env", "env/", "--consistency", "fast", "--", "echo", "started").Prints("started").Dispose();
+        Start("exec", "--env", "env/", "--yes", "--consistency", "fast", "--", "echo", "started")
+            .Prints("started").Dispose();
         using (var unasked = Start("exec", "--env", "env/", "--", "echo", "started"))
             unasked.Prints("waiting for the cluster").Out.ShouldBeEmpty();
         cluster.Nodes[0].Kill();
 
         using var waiter = Start("lock", "free", "--", "echo", "started").Prints("waiting for the cluster");
         using var job = Start("run-once", "job", "--every", "1h", "--", "echo", "started").Prints("waiting for the cluster");
-        using var configured = Start("exec", "--env", "env/", "--", "echo", "started").Prints("waiting for the cluster");
+        using var configured = Start("exec", "--env", "env/", "--yes", "--", "echo", "started")
+            .Prints("waiting for the cluster");
         using var young = Start("register", "web/young", "2", "--", "sh", "-c", "echo running; read line").Prints("running");
         Kvctl.Run(cluster.Endpoints, "lock", "free", "--wait", "0", "--", "true").ExitCode.ShouldBe(8);
         holder.End().ExitCode.ShouldBe(11);

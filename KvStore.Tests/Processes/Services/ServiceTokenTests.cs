@@ -51,7 +51,7 @@ internal sealed class ServiceTokenTests
         var token = _cluster.OutputOf("token", "create", "brief", "--role", "read", "--all-keys");
         string[] command = ["--", "sh", "-c", "trap 'echo stopped; exit 0' TERM; sleep 600 & echo running; wait"];
         using var service =
-            BackgroundProcess.Kvctl(token, ["exec", "--env", "none/", "--restart-on-change", .. command]);
+            BackgroundProcess.Kvctl(token, ["exec", "--env", "none/", "--restart-on-change", "--yes", .. command]);
         using var script = BackgroundProcess.Kvctl(token, ["watch", "none/", .. command]).Prints("running\n");
         service.Prints("running\n");
         _cluster.Operate("token", "revoke", "brief", "--timeout", "30s").ExitCode.ShouldBe(0);

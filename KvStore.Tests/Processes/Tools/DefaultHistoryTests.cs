@@ -35,8 +35,9 @@ internal sealed class DefaultHistoryTests
         cluster.Done("delete", "--prefix", "{job}/");
         cluster.Done("put", "other/A", "1");
         cluster.Done("lock", "{job}/lock", "--", KvdBinary.Ctl, "put", "{job}/fenced", "1", "--if-held");
-        cluster.Done("exec", "--env", "other/", "--", KvdBinary.Ctl, "put", "{job}/state", "2");
-        cluster.Done("exec", "--env", "other/", "--", "env", "KVCTL_MANUAL=true", KvdBinary.Ctl, "put", "{job}/manual", "3");
+        cluster.Done("exec", "--env", "other/", "--yes", "--", KvdBinary.Ctl, "put", "{job}/state", "2");
+        cluster.Done("exec", "--env", "other/", "--yes",
+            "--", "env", "KVCTL_MANUAL=true", KvdBinary.Ctl, "put", "{job}/manual", "3");
 
         var rollback = cluster.Operate("rollback", "--prefix", "{job}/", "--to", time);
 

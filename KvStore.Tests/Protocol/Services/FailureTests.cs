@@ -148,30 +148,37 @@ internal sealed class FailureTests
             report with { Process = report.Process with { Program = program }, Reason = $"{use}" };
     }
 
-    [TestCase(18, true, false)]
-    [TestCase(18, false, true, Description = "the records have changed since")]
-    [TestCase(61, true, true)]
-    public void The_successor_of_an_early_crash_must_run_for_a_minute(int seconds, bool isLatest, bool isConfirmed)
+    [TestCase(ServiceMarks.IsUnhealthy, false)]
+    [TestCase(Failed, false)]
+    [TestCase(ServiceMarks.None, true, Description = "the trial of a later change")]
+    public void A_failure_takes_a_confirmation_back(ServiceMarks marks, bool stays)
     {
-        var (crashed, next) = (Run(1, ServiceState.Exited, Passed), Run(2, ServiceState.Current, Passed));
-        next = next with { TimeMs = next.Process.StartedMs + (seconds * 1_000) };
-        Judge(s_goal, (isLatest ? crashed : Outdated(crashed), seconds + 5), (next, 0))
-            .IsConfirmed.ShouldBe(isConfirmed);
+        var (rollout, report) = (new RolloutJudge(s_goal, 0), Run(1, ServiceState.Current, Passed));
+        rollout.Judge(Reply((report, 0)), 2_000).IsConfirmed.ShouldBeTrue();
+        var later = report.Next(Passed | marks) with { State = ServiceState.Trial };
+        rollout.Judge(Reply((later, 0)), 3_000).IsConfirmed.ShouldBe(stays);
     }
 
-    [TestCase(1, ServiceMarks.None, true, false)]
-    [TestCase(2, ServiceMarks.None, true, true)]
-    [TestCase(2, ServiceMarks.None, false, false)]
-    [TestCase(2, ServiceMarks.AwaitsTurn, true, false, Description = "it has not run the change")]
-    public void A_second_early_crash_ends_a_wait(int crashes, ServiceMarks marks, bool isLatest, bool ends)
+    [TestCase(ServiceState.Current, false, "fewer instances of shop.service", false)]
+    [TestCase(ServiceState.Current, true, "Confirmed", true)]
+    [TestCase(ServiceState.Stopped, false, "Confirmed", true)]
+    public void Services_that_ran_before_a_deploy_must_run_after_it(
+        ServiceState was, bool ignoresLost, string text, bool isFinal)
     {
-        var rollout = new RolloutJudge(s_goal, 0);
-        var verdicts = Enumerable.Range(1, crashes).Select(run =>
-        {
-            var crashed = Run(run, ServiceState.Exited, Passed | marks);
-            return rollout.Judge(Reply((isLatest ? crashed : Outdated(crashed), 0)), run * 20_000);
-        });
-        (verdicts.ToList()[^1].FinalFailures.Count > 0).ShouldBe(ends);
+        var before = Judge(s_goal, (Run(1, was, Passed), 0)).Services;
+        var goal = s_goal with { Before = before, IgnoresLost = ignoresLost };
+        var after = Judge(goal, (Run(1, ServiceState.Stopped, Passed), 20));
+        TextOf(after).ShouldContain(text);
+        after.IsFinal.ShouldBe(isFinal);
+    }
+
+    [TestCase(0, false)]
+    [TestCase(20, true)]
+    public void A_deploy_does_not_wait_for_a_host_that_was_lost_before_it(int silentSeconds, bool isFinal)
+    {
+        var lost = Run(1, ServiceState.Current, Passed);
+        var after = Judge(s_goal with { Before = Judge(s_goal, (lost, silentSeconds)).Services }, (lost, 60));
+        (after.Problems.Single(), after.IsFinal).ShouldBe((RolloutProblem.Lost, isFinal));
     }
 
     [Test]

@@ -7,7 +7,8 @@ internal static class PlantedCatalogue
     [
         .. RaftBugs.All, .. MoveBugs.All, .. SiteBugs.All, .. ReplicaBugs.All, .. DetachedBugs.All, .. RequestBugs.All, .. IdBugs.All,
         .. StorageBugs.All, .. EarlyApplyBugs.All, .. MembershipBugs.All, .. SharedWaitBugs.All,
-        .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All, .. ServiceBugs.All,
+        .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All, .. TrialBugs.All,
+        .. ServiceBugs.All,
         .. RollingBugs.All, .. LoadBugs.All, .. ReadLeaseBugs.All,
         .. EtcdBugs.All.Select(bug => bug with { SeedRange = Runs.Scenario.EtcdSeeds }),
     ];

@@ -11,27 +11,27 @@ internal static class RollingBugs
     private const string Record = "KvStore.Daemon/Ctl/Shared/Rollouts/TurnRecord.cs";
     private const string Choice = "KvStore.Daemon/Ctl/Services/Exec/ValueChoice.cs";
 
-    private const string IsDone = "_state.Run is RunPhase.Passed or RunPhase.Standby && RunsWith(Latest) && IsCurrent";
-    private const string MayStop = "IsGranted && need == TurnNeed.Take";
+    private const string IsDone = "IsDone && RunsWith(Latest) && IsCurrent";
+    private const string MayStop = "_isGranted && need == TurnNeed.Take";
     private const string Deletes = "_need == TurnNeed.Release && IsOwn";
     private const string Inherits = "holder.Precedes(self)";
-    private const string Consume = "IsGranted = false;";
-    private const string Forget = "(_writeAt, _waitsSince) = (null, null);";
+    private const string Consume = "_isGranted = false;";
     private const string Notes = "Planted.NotesOf(this)";
-    private const string NoteGrant = $"if (IsGranted) {Notes}.Add(\"granted\"); {Consume}";
+    private const string NoteGrant = $"if (_isGranted) {Notes}.Add(\"granted\"); {Consume}";
 
     public static IReadOnlyList<PlantedBug> All =>
     [
         Told("turn-expires", OneDown, Turn, "(isFree || IsOwn)",
             "isFree || IsOwn || (_seen is not null && now - _waitsSince > TimeSpan.FromSeconds(15))"),
         Told("turn-ends-on-copy", OneDown, Choice, IsDone,
-            "_state.Run is RunPhase.Passed && Latest is not null && IsCurrent"),
-        Told("turn-ends-before-trial", OneDown, Choice, IsDone, "!_state.IsStopping && RunsWith(Latest) && IsCurrent"),
-        Told("turn-ends-while-stale", OneDown, Choice, IsDone, "_state.Run is RunPhase.Passed && RunsWith(Latest)"),
-        Told("turn-ends-on-stop", OneDown, Choice, IsDone, $"_state.IsStopping || ({IsDone})"),
+            "IsDone && Latest is not null && IsCurrent"),
+        Told("turn-ends-before-trial", OneDown, Choice, IsDone,
+            "LivePhase is not null && RunsWith(Latest) && IsCurrent"),
+        Told("turn-ends-while-stale", OneDown, Choice, IsDone, "IsDone && RunsWith(Latest)"),
+        Told("turn-ends-on-stop", OneDown, Choice, IsDone, $"LivePhase is null || ({IsDone})"),
         Told("turn-needs-current", Arrives, Choice, IsDone, $"{IsDone} && Latest!.KeptPrefix is null"),
-        Told("turn-trusts-watch", OneDown, Turn, MayStop, "(IsGranted || IsOwn) && need == TurnNeed.Take"),
-        Told("turn-written-once", OneDown, Turn, MayStop, $"(IsGranted || {Notes}.Count > 0) && need == TurnNeed.Take",
+        Told("turn-trusts-watch", OneDown, Turn, MayStop, "(_isGranted || IsOwn) && need == TurnNeed.Take"),
+        Told("turn-written-once", OneDown, Turn, MayStop, $"(_isGranted || {Notes}.Count > 0) && need == TurnNeed.Take",
             new PlantedEdit(Turn, Consume, $"if (need == TurnNeed.Release) {Notes}.Clear(); {NoteGrant}")),
         Told("turn-deleted-blindly", OneDown, Turn,
             "new WriteOperation(_writing.Value, key, value, Condition: unchanged)",
@@ -40,17 +40,17 @@ internal static class RollingBugs
             $"{Deletes} && (_seen!.Holder!.Process.Id != self.Process.Id || {Notes}.Count > 0)",
             new PlantedEdit(Turn, Consume, $"if (_writing == WriteKind.Delete) {Notes}.Clear(); {NoteGrant}")),
         Told("turn-not-inherited", Arrives, Turn, Inherits, "self is null"),
-        Told("turn-inherited-once", Arrives, Turn, Inherits, $"{Inherits} && {Notes}.Contains($\"{{_seen.Revision}}\")",
-            new PlantedEdit(Turn, Forget, $"if ({Notes}.Count == 0) {Notes}.Add($\"{{record?.Revision}}\"); {Forget}")),
         Told("turn-inherited-by-name", OneDown, Record, "SentMs < next.Process.StartedMs", "SentMs >= 0"),
-        Told("copy-left-without-turn", OneDown, Choice, "_state.Run == RunPhase.Failing",
-            "_state.Run is RunPhase.Failing || (!_state.IsStopping "
-                + "&& _run is { Before: null, Values.IsWatched: false } && !RunsWith(Wanted))"),
-        Told("trial-without-check", OneDown, Choice, "_state.Run == RunPhase.Checking && !HasCheck",
-            "_state.Run == RunPhase.Checking"),
-        Told("one-crash-rejects", Arrives, Choice, "count < Attempts", "count < 1"),
-        Told("undo-for-missing-turn", "no good change is undone", "KvStore.Protocol/Services/ChangeBlame.cs",
-            "!failure.Report.Has(ServiceMarks.AwaitsTurn)", "failure is not null"),
+        Told("copy-left-without-turn", OneDown, Choice, "mayRestart && WantsRestart",
+            "(mayRestart || _run is { Before: null, Values.IsWatched: false }) && WantsRestart"),
+        Told("turn-ends-after-short-trial", OneDown, Choice,
+            "_run!.HadGoodValues || _run.IsProvenElsewhere || HasLasted", "_run is not null"),
+        Told("stop-without-reading", OneDown, Turn, "if (isApplied && _writing == WriteKind.Put) return true;",
+            "if (isApplied && _writing == WriteKind.Put) { OnRead(true, now); return false; }"),
+        Told("one-crash-rejects", Arrives, "KvStore.Daemon/Ctl/Services/Exec/Attempts.cs", "isCrash ? 0 : Allowed",
+            "isCrash ? Allowed : Allowed"),
+        Told("undo-for-missing-turn", "no good change is undone", "KvStore.Protocol/Services/ServiceReport.cs",
+            "!Has(ServiceMarks.AwaitsTurn | ServiceMarks.HasCopyFailed)", "!Has(ServiceMarks.HasCopyFailed)"),
     ];
 
     private static PlantedBug Told(

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
@@ -82,8 +83,8 @@ internal sealed class Export(ulong id, LocalReplica from, PinnedState pinned, Lo
             // The timestamp would not do, because a merged write keeps its old one.
             if (IsIncremental && records.Cursor.Index <= since) continue;
 
-            // A restored record would outlive its lease. An increment must also hide the key's older value.
-            var isAbsent = info.IsDead(timeMs) || info.Lease != 0;
+            // A restored record would outlive its lease or rollout. An increment must also hide the key's older value.
+            var isAbsent = info.IsDead(timeMs) || info.Lease != 0 || TurnKey.Contains(records.Key);
             if (isAbsent && !IsIncremental) continue;
             new SnapshotRecord
             {

@@ -12,41 +12,96 @@ namespace KvStore.Daemon.Ctl.Data.Deploys;
 /// The part of `sync --wait` around its writes: it waits for the services, and undoes a change that has failed.
 /// </summary>
 /// <param name="client">It must know all nodes, because one may fail during the wait.</param>
-/// <param name="equalsSource">Compares the keys with the source again.</param>
-internal sealed class Deploy(
-    KvClient client, RolloutGoal goal, TimeSpan wait, Func<Task<bool>> equalsSource, CtlContext context)
+internal sealed class Deploy(KvClient client, RolloutGoal goal, TimeSpan wait, CtlContext context)
 {
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
+
     private readonly CtlContext _output = context.ToTheEnd();
+    private readonly Revert _revert = new(client, goal.Prefix, context);
     private readonly Stopwatch _clock = new();
+    private Baseline _before = null!;
+    private RolloutGoal _goal = null!;
 
-    /// <summary>Set by <see cref="PrepareAsync"/>.</summary>
-    private (Revert Revert, RolloutVerdict Before)? _undo;
+    /// <summary>Set if nothing is written, and a service has failed.</summary>
+    private EarlierChange? _earlier;
 
-    /// <summary>Notes the services, and for an undo the old records. Call it before the writes.</summary>
-    public async Task PrepareAsync(KeyPlan plan, bool undoes)
+    public required bool Undoes { get; init; }
+
+    /// <summary>Compares the keys with the source again.</summary>
+    public required Func<Task<bool>> EqualsSource { get; init; }
+
+    /// <summary>Whether that comparison covers a key.</summary>
+    public required Func<ReadOnlyMemory<byte>, bool> Compares { get; init; }
+
+    private TimeSpan Left => _clock.Elapsed < wait ? wait - _clock.Elapsed : TimeSpan.Zero;
+
+    /// <summary>Waits for the services that are still starting or in a rollout. Call it before the plan.</summary>
+    public async Task AwaitCalmAsync()
     {
-        var revert = undoes ? new Revert(client, goal.Prefix, context) : null;
-        if (revert is not null) await revert.PrepareAsync(plan);
-        await using var survey = new RolloutSurvey(client, goal, waits: false, context.Interrupted);
-        var before = (await survey.AskAsync()).Verdict;
-        if (revert is not null) _undo = (revert, before);
-        var running = before.Services.Count(row => row.State < ServiceState.Stopped);
-        if (running > 0 && running < goal.MinServices)
-            context.Warn(
-                $"--min asks for {goal.MinServices} services, but only {running} can serve during this change");
+        var show = NewLog("before the change: ");
+        while (true)
+        {
+            await using var survey = new RolloutSurvey(client, goal with { Names = [] }, false, context.Interrupted);
+            var services = await survey.AskAsync();
+            _before = new Baseline(services.Verdict, goal);
+            if (!_before.IsSettling || Left == TimeSpan.Zero)
+            {
+                foreach (var risk in services.Risks) context.Warn(risk);
+                return;
+            }
+
+            show(services);
+            await Task.Delay(s_pause, context.Interrupted);
+        }
+    }
+
+    /// <summary>Notes what an undo needs. Call it before the writes.</summary>
+    /// <exception cref="KvException">Too few services run.</exception>
+    public async Task PrepareAsync(KeyPlan plan, bool writes)
+    {
+        if (writes && _before.Missing > 0)
+        {
+            var message = $"--min asks for {goal.MinServices} services, but the number that run is {_before.Running}. "
+                + "Nothing was written";
+            throw new KvException(KvError.InvalidRequest, message, Outcome.NotApplied)
+            {
+                Advice = "start the missing ones, or lower --min to restart the others anyway",
+            };
+        }
+
+        if (writes && Undoes) await _revert.PrepareAsync(plan);
+        if (!writes && _before.Blaming.Any())
+            _earlier = await EarlierChange.FindAsync(client, goal.Prefix, context.Interrupted);
+        _goal = _before.GoalAfter(_before.Blaming.Where(row => _earlier?.Explains(row.Report) == true));
     }
 
     /// <returns>The exit status.</returns>
     public async Task<int> FinishAsync(PlanOutcome outcome)
     {
         _output.Flush();
-        _clock.Start();
+        if (context.Settings.Json && outcome.UndoText is not "") context.Warn(outcome.UndoText.TrimEnd());
         var document = new DeployDocument(outcome.Result, DeployResult.Unknown, "", Services: null);
         try
         {
-            document = document with { Services = await AwaitServicesAsync() };
-            Show(document.Services, advises: BlamedChange(document, outcome) is null);
-            document = await UndoAsync(document, outcome) ?? await ConcludeAsync(document);
+            var show = NewLog();
+            while (true)
+            {
+                await using var survey = new RolloutSurvey(client, _goal, waits: true, context.Interrupted)
+                {
+                    Compares = Compares,
+                    Show = show,
+                };
+                document = document with { Services = await survey.AwaitAsync(Left, context) };
+                var inverse = await InverseAsync(document.Services.Verdict, outcome);
+                if (!survey.IsOutdated) Show(document.Services, advises: inverse is null);
+                var isEqual = await DespiteOutagesAsync(EqualsSource);
+
+                // Another writer has changed a value, and changed it back. The confirmations may be those of its value.
+                if (survey.IsOutdated && isEqual && Left > TimeSpan.Zero) continue;
+                document = await UndoAsync(document, isEqual ? inverse : null)
+                    ?? Concluded(document, isEqual && !survey.IsOutdated);
+                break;
+            }
         }
         catch (Exception failure) when (failure is KvException or OperationCanceledException)
         {
@@ -56,8 +111,8 @@ internal sealed class Deploy(
             document = document with { Message = $"The wait has ended early, because {CauseOf(failure)}. {written}" };
         }
 
-        var undo = document.Result == DeployResult.Undone ? "" : outcome.UndoText;
-        _output.Print(document.Json(), $"{undo}{document.Message}\n");
+        var advice = document.Result is DeployResult.Undone or DeployResult.Confirmed ? "" : outcome.UndoText;
+        _output.Print(document.Json(), $"{advice}{document.Message}\n");
         return document.Result == DeployResult.Confirmed ? ExitCode.Done : ExitCode.Partial;
     }
 
@@ -75,28 +130,30 @@ internal sealed class Deploy(
             ? "kvctl was interrupted"
             : ServiceStatus.Text(error);
 
+    /// <summary>Begins a wait, and returns what logs its events.</summary>
+    private Action<ServicesDocument> NewLog(string heading = "")
+    {
+        var log = new RolloutLog();
+        _clock.Restart();
+        return services => log.LinesOf(services, _clock.Elapsed).ForEach(line => context.Warn(heading + line));
+    }
+
     private async Task<bool> DespiteOutagesAsync(Func<Task<bool>> read)
     {
         using var status = new ServiceStatus(context);
-        return await status.RetryOutagesAsync(read, _clock.Elapsed < wait ? wait - _clock.Elapsed : TimeSpan.Zero);
-    }
-
-    private async Task<ServicesDocument> AwaitServicesAsync()
-    {
-        await using var survey = new RolloutSurvey(client, goal, waits: true, context.Interrupted);
-        return await survey.AwaitAsync(wait, context);
+        return await status.RetryOutagesAsync(read, Left);
     }
 
     private void Show(ServicesDocument services, bool advises = true)
     {
-        if (!context.Settings.Json) _output.Print(services.Text(advises));
+        if (!context.Settings.Json) _output.Print(services.Text(advises, namesRisks: false));
         _output.Flush();
     }
 
-    private async Task<DeployDocument> ConcludeAsync(DeployDocument document)
+    private DeployDocument Concluded(DeployDocument document, bool isEqual)
     {
         var verdict = document.Services!.Verdict;
-        var (result, message) = (await DespiteOutagesAsync(equalsSource), verdict.IsConfirmed) switch
+        var (result, message) = (isEqual, verdict.IsConfirmed) switch
         {
             (true, true) => (DeployResult.Confirmed, "The keys equal the source, and the services run them."),
             (true, false) =>
@@ -109,32 +166,41 @@ internal sealed class Deploy(
         return document with { Result = result, Message = message };
     }
 
-    private string WhyKept(RolloutVerdict verdict) => _undo is null ? ""
+    private string WhyKept(RolloutVerdict verdict) => !Undoes ? ""
         : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has finally rejected it."
+        : _earlier is { Plan: null } ? $" It is not undone, because {_earlier.Obstacle}."
         : " It is not undone, because the failure may have another cause.";
 
-    /// <returns>The deploy's writes, if they have made a service fail, and may be undone. Otherwise null.</returns>
-    private List<WatchEvent>? BlamedChange(DeployDocument document, PlanOutcome outcome) =>
-        _undo is var (revert, before) && revert.EventsOf(outcome) is var change
-        && new ChangeBlame(before, change).Explains(document.Services!.Verdict) ? change : null;
+    /// <returns>The writes that revert the change, if that alone has made a service fail. Otherwise null.</returns>
+    private async Task<List<WriteOperation>?> InverseAsync(RolloutVerdict verdict, PlanOutcome outcome)
+    {
+        if (!Undoes || !verdict.FinalFailures.Any(failure => failure.Report.BlamesRecords)) return null;
+        if (_earlier is { Plan: { } plan } && _before.Blaming.Any(row => _earlier.Explains(row.Report)))
+            return [.. plan.Written.Select(step => step.Write!.Value)];
+        var change = _revert.EventsOf(outcome);
+        return new ChangeBlame(_before.Verdict, change).Explains(verdict)
+            && await DespiteOutagesAsync(() => _revert.IsOnlyChangeAsync(change))
+                ? change.ConvertAll(Revert.Inverse)
+                : null;
+    }
 
     /// <returns>Null if there is nothing to undo.</returns>
-    private async Task<DeployDocument?> UndoAsync(DeployDocument document, PlanOutcome outcome)
+    private async Task<DeployDocument?> UndoAsync(DeployDocument document, List<WriteOperation>? inverse)
     {
-        if (_undo is not var (revert, _) || BlamedChange(document, outcome) is not { } change) return null;
-        if (!await DespiteOutagesAsync(() => revert.IsOnlyChangeAsync(change))) return null;
+        if (inverse is null) return null;
+        if (_earlier is not null) context.Warn($"undoing the command {_earlier.Plan!.Command}");
         try
         {
-            await revert.RunAsync(change);
+            await _revert.RunAsync(inverse);
         }
         catch (KvException failure)
         {
-            var isWhole = revert.Keys.Count == 0 && failure.Outcome != Outcome.Unknown;
+            var isWhole = _revert.Keys.Count == 0 && failure.Outcome != Outcome.Unknown;
             if (isWhole && failure.Code == KvError.ConditionFailed) return null;
             return document with
             {
                 Result = isWhole ? DeployResult.Unconfirmed : DeployResult.Unknown,
-                UndoneKeys = revert.Keys,
+                UndoneKeys = _revert.Keys,
                 Message = $"The change has failed, and so has its undo: {ServiceStatus.Text(failure)}. "
                     + (isWhole
                         ? "The change is still in place."
@@ -142,9 +208,9 @@ internal sealed class Deploy(
             };
         }
 
-        if (!context.Settings.Json) _output.Print($"Records reverted: {HumanText.Count(revert.Keys.Count)}.\n");
+        if (!context.Settings.Json) _output.Print($"Records reverted: {HumanText.Count(_revert.Keys.Count)}.\n");
         _output.Flush();
-        return await AwaitRecoveryAsync(document with { Result = DeployResult.Undone, UndoneKeys = revert.Keys });
+        return await AwaitRecoveryAsync(document with { Result = DeployResult.Undone, UndoneKeys = _revert.Keys });
     }
 
     private async Task<DeployDocument> AwaitRecoveryAsync(DeployDocument document)
@@ -152,9 +218,11 @@ internal sealed class Deploy(
         const string Undone = "The change has failed, and is undone.";
         try
         {
-            var after = await AwaitServicesAsync();
+            await using var survey =
+                new RolloutSurvey(client, _goal, waits: true, context.Interrupted) { Show = NewLog() };
+            var after = await survey.AwaitAsync(wait, context);
             if (!after.Verdict.IsConfirmed) Show(after);
-            var count = after.Verdict.Confirmed;
+            var count = after.Verdict.Services.Count(row => row is { IsConfirmed: true, IsRunning: true });
             var state = !after.Verdict.IsConfirmed ? Leftovers(after.Verdict)
                 : count == 1 ? "1 service runs the previous values."
                 : $"{HumanText.Count(count)} services run the previous values.";

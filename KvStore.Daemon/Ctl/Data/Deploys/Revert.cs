@@ -58,11 +58,9 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
     public async Task<bool> IsOnlyChangeAsync(List<WatchEvent> change) =>
         await DigestAsync() == change.Aggregate(_before, (digest, write) => digest.After(write));
 
-    /// <summary>
-    /// Writes the old records, each only if its key is as the deploy has left it. No signal interrupts that.
-    /// </summary>
+    /// <summary>Makes conditional writes. No signal interrupts that.</summary>
     /// <exception cref="KvException">A key has changed, or a batch has failed.</exception>
-    public async Task RunAsync(List<WatchEvent> change)
+    public async Task RunAsync(List<WriteOperation> inverse)
     {
         var origin = context.Settings.WriteOrigin.IsManual
             ? WriteOrigin.Manual("undo on failure")
@@ -70,10 +68,9 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
         var reverting = context.WritingAs(origin).Until(CancellationToken.None);
         var cost = await HistoryCost.AskAsync(client, prefix, reverting);
         var topology = client.KnownTopology!;
-        var writes = change.ConvertAll(write => new KeyWrite(write.Key, write.Previous?.Value.Length ?? 0));
+        var writes = inverse.ConvertAll(write => new KeyWrite(write.Key, write.Value.Length));
         var offer = new UndoOffer(reverting, topology, prefix, cost, writes);
-        var writer = new ConditionalBatches(
-            change.Select(Inverse), topology.PartitionCount, write => cost.Of(write.Key, 0));
+        var writer = new ConditionalBatches(inverse, topology.PartitionCount, write => cost.Of(write.Key, 0));
         await using var stamped = await offer.Context.ReconnectAsync(client);
         try
         {
@@ -85,8 +82,11 @@ internal sealed class Revert(KvClient client, byte[] prefix, CtlContext context)
         }
     }
 
-    /// <summary>An old record that has expired meanwhile is written with its expiry, which deletes the key.</summary>
-    private static WriteOperation Inverse(WatchEvent write)
+    /// <summary>
+    /// Returns the write that brings the old record back, if the key is as the deploy has left it. An old record that
+    /// has expired meanwhile is written with its expiry, which deletes the key.
+    /// </summary>
+    public static WriteOperation Inverse(WatchEvent write)
     {
         var unchanged = write.Record is { } record
             ? WriteCondition.IfRevision(record.Revision)

@@ -1,6 +1,6 @@
-using System.Text;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
 
@@ -22,9 +22,13 @@ internal static class DoctorDocument
     public static string Text(IReadOnlyList<DoctorFinding> findings, string seen)
     {
         if (findings.Count == 0) return HumanText.Wrap($"No problems found: {seen}.");
-        var text = new StringBuilder();
-        foreach (var finding in findings) text.Append(text.Length > 0 ? "\n" : "").Append(HumanText.Wrap($"{finding.What}. {finding.Advice}"));
-        return text.ToString();
+        return string.Join('\n', findings.Select(finding => finding.What.Split(TurnWait.BeforeCommand, 2) switch
+        {
+            [var cause, var command] =>
+                HumanText.Wrap(cause + TurnWait.BeforeCommand.TrimEnd()) + $"  {command}\n"
+                + HumanText.Wrap(finding.Advice),
+            _ => HumanText.Wrap($"{finding.What}. {finding.Advice}"),
+        }));
     }
 
     public static string JsonSchema() => s_fields.JsonSchema(Schema, "Risks to the cluster or to the local node.");

@@ -16,7 +16,7 @@ internal static class BriefProcess
     private const int KeptErrorBytes = 300;
 
     /// <returns>
-    /// How it has ended, and the first line of its errors. A timeout and a cancellation count as expired.
+    /// How it has ended, and the last line of its errors. A timeout and a cancellation count as expired.
     /// </returns>
     /// <exception cref="IOException">It cannot be started.</exception>
     public static async Task<(ChildExit Exit, string Errors)> RunAsync(
@@ -30,7 +30,7 @@ internal static class BriefProcess
             using (guardsEnd)
             using (errors.ClientSafePipeHandle)
                 guard = Start(words, variables, guardsEnd, timeout, errors.ClientSafePipeHandle);
-            var reading = FirstLineAsync(errors);
+            var reading = LastLineAsync(errors);
             await using var killing = cancellation.Register(() => Kill(channel));
             var report = await Task.Factory.StartNew(
                 () => AwaitReport(channel, guard), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
@@ -71,14 +71,13 @@ internal static class BriefProcess
         return report;
     }
 
-    private static async Task<string> FirstLineAsync(Stream errors)
+    /// <summary>A program such as curl shows its progress first.</summary>
+    private static async Task<string> LastLineAsync(Stream errors)
     {
-        var head = new byte[KeptErrorBytes];
-        var count = await errors.ReadAtLeastAsync(head, head.Length, throwOnEndOfStream: false);
-        await errors.CopyToAsync(Stream.Null);
-        return FirstLine(head.AsSpan(0, count).TrimStart("\r\n"u8));
-
-        static string FirstLine(ReadOnlySpan<byte> text) =>
-            EscapedText.Of(text.IndexOfAny("\r\n"u8) is var end and >= 0 ? text[..end] : text, keepsLines: false);
+        var (tail, buffer) = (Array.Empty<byte>(), new byte[4 << 10]);
+        while (await errors.ReadAsync(buffer) is > 0 and var count)
+            tail = [.. tail.AsSpan(Math.Max(0, tail.Length - KeptErrorBytes)), .. buffer.AsSpan(0, count)];
+        var text = tail.AsSpan(Math.Max(0, tail.Length - KeptErrorBytes)).TrimEnd("\r\n"u8);
+        return EscapedText.Of(text[(text.LastIndexOfAny("\r\n"u8) + 1)..], keepsLines: false);
     }
 }

@@ -36,8 +36,11 @@ internal sealed record ChildOptions
     /// <summary>Whether descendants in a session of their own may outlive the command and kvctl.</summary>
     public bool SparesDaemons { get; init; }
 
-    /// <summary>Is called on another thread when the command's process exists, with its pid.</summary>
-    public Action<int>? OnStarted { get; init; }
+    /// <summary>Is called on another thread when the command's process exists.</summary>
+    public Action? OnStarted { get; init; }
+
+    /// <summary>The command gets a SIGTERM or SIGINT only when the task of this call has ended.</summary>
+    public Func<Task>? BeforeStop { get; init; }
 
     /// <summary>Is called on another thread when that process has ended. Its descendants may still run.</summary>
     public Action? OnEnded { get; init; }
@@ -63,7 +66,7 @@ internal static class ChildProcess
     {
         var (channel, guardsEnd) = GuardChannel.Pair();
         var hasSignal = false;
-        var signals = Forward(channel, () => Volatile.Write(ref hasSignal, true));
+        var signals = Forward(channel, options.BeforeStop, () => Volatile.Write(ref hasSignal, true));
         try
         {
             var stopTimeout = options.StopTimeout ?? ChildOptions.UsualStopTimeout;
@@ -122,7 +125,8 @@ internal static class ChildProcess
     public static PosixSignalRegistration KeepTerminalSettings() =>
         PosixSignalRegistration.Create(PosixSignal.SIGCONT, signal => signal.Cancel = true);
 
-    private static List<PosixSignalRegistration> Forward(GuardChannel channel, Action onSignal) =>
+    private static List<PosixSignalRegistration> Forward(
+        GuardChannel channel, Func<Task>? beforeStop, Action onSignal) =>
     [
         .. s_forwarded.Select(number => PosixSignalRegistration.Create((PosixSignal)number, signal =>
         {
@@ -131,7 +135,9 @@ internal static class ChildProcess
 
             // The terminal sends Ctrl-C and Ctrl-\ to the command, too. Many programs take a second one as an order to skip their cleanup.
             if (number is SigInt or SigQuit && ProcessStatus.Own.IsInForeground) return;
-            channel.Send(new GuardMessage(GuardMessageKind.Signal, number));
+            var message = new GuardMessage(GuardMessageKind.Signal, number);
+            if (beforeStop is null || number is not (SigInt or SigTerm)) channel.Send(message);
+            else _ = beforeStop().ContinueWith(_ => channel.Send(message), TaskScheduler.Default);
         })),
 
         KeepTerminalSettings(),
@@ -238,7 +244,7 @@ internal static class ChildProcess
         while (!(report = channel.Receive(waits: true)!.Value).IsLast)
         {
             if (report.Kind == GuardMessageKind.Stopped) suspension?.Follow((int)report.Value);
-            else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke((int)report.Value);
+            else if (report.Kind == GuardMessageKind.CommandStarted) options.OnStarted?.Invoke();
             else if (report.Kind == GuardMessageKind.CommandEnded) options.OnEnded?.Invoke();
             else if (report.Kind == GuardMessageKind.KillingDescendants) onKilling();
         }

@@ -4,6 +4,7 @@ using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Framework.Children;
@@ -50,8 +51,8 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
 
     public AgeIdentity? Identity { get; init; }
 
-    /// <summary>Gets a message for each value that stays encrypted.</summary>
-    public Action<string>? Warn { get; init; }
+    /// <summary>Whether the command may start without any variable, or with values that stay encrypted.</summary>
+    public bool Insists { get; init; }
 
     /// <summary>Names all reserved variables, and the options that allow them. Null if there is none.</summary>
     public static KvException? RefusalOfReserved(IEnumerable<string> names)
@@ -66,11 +67,12 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
         };
     }
 
-    /// <summary>Leaves out folders, and the records of a subfolder that is itself one of the prefixes.</summary>
+    /// <summary>Leaves out folders, turns, and the records of a subfolder that is itself one of the prefixes.</summary>
     public ScanRecord[] Select(byte[] prefix, IEnumerable<ScanRecord> records) =>
     [
-        .. records.Where(record => !VariableNames.IsFolder(record, prefix) && !prefixes.Any(
-            other => other.Length > prefix.Length && other[^1] == '/' && record.Key.Span.StartsWith(other))),
+        .. records.Where(record => !VariableNames.IsFolder(record, prefix) && !TurnKey.Contains(record.Key.Span)
+            && !prefixes.Any(
+                other => other.Length > prefix.Length && other[^1] == '/' && record.Key.Span.StartsWith(other))),
     ];
 
     /// <param name="records">Those of each prefix.</param>
@@ -84,18 +86,19 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
         foreach (var (name, stored) in ByName(records))
         {
             var record = stored;
-            if (AgeIdentity.IsEncrypted(stored.Value.Span))
+            var isAge = AgeIdentity.IsEncrypted(stored.Value.Span);
+            if (isAge && Identity is not null)
             {
-                if (!encrypted.TryGetValue(stored.Value, out var clear) || Identity is null)
-                    encrypted[stored.Value] = clear = await DecryptAsync(name, stored, cancellation);
+                if (!encrypted.TryGetValue(stored.Value, out var clear))
+                    encrypted[stored.Value] = clear = await DecryptAsync(Identity, stored, cancellation);
                 record = stored with { Value = clear };
             }
-            else if (ForeignCiphertext.Of(stored.Value.Span) is { } foreign)
+            else if (!Insists && (isAge ? "age" : ForeignCiphertext.Of(stored.Value.Span)?.Tool) is { } tool)
             {
-                // The command may decrypt it itself.
-                if (!_encrypted.ContainsKey(stored.Value))
-                    Warn?.Invoke($"{name} is encrypted with {foreign.Tool}, and stays so: kvctl decrypts only age");
-                encrypted[stored.Value] = stored.Value;
+                throw VariableNames.Refusal(
+                    stored, $"it is encrypted with {tool}, so {name} would be the ciphertext",
+                    (isAge ? $"give {AgeIdentity.OptionName} FILE" : "encrypt it with age")
+                    + $", or add {Doubt.OptionName} if the program decrypts it itself");
             }
 
             // `echo`, an editor and a terminal end a line with a break, which is no part of a port or a password.
@@ -106,7 +109,12 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
         }
 
         _encrypted = encrypted;
-        return variables;
+        if (variables.Count > 0 || Insists) return variables;
+        var names = string.Join(" or ", prefixes.Select(prefix => $"'{ServiceStatus.Text(prefix)}'"));
+        throw new KvException(KvError.NotFound, $"no key begins with {names}, so the program would get no variables")
+        {
+            Advice = $"correct --env or store the keys, or add {Doubt.OptionName} to start it without them",
+        };
     }
 
     private static int BytesOf(string name, in ScanRecord record) => name.Length + record.Value.Length + "=\0".Length;
@@ -148,18 +156,12 @@ internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<
     }
 
     private async Task<ReadOnlyMemory<byte>> DecryptAsync(
-        string name, ScanRecord record, CancellationToken cancellation)
+        AgeIdentity identity, ScanRecord record, CancellationToken cancellation)
     {
         if (_encrypted.TryGetValue(record.Value, out var known)) return known;
-        if (Identity is null)
-        {
-            Warn?.Invoke($"{name} is encrypted, and stays so without {AgeIdentity.OptionName} FILE");
-            return record.Value;
-        }
-
         try
         {
-            return await Identity.DecryptAsync(record.Value, cancellation);
+            return await identity.DecryptAsync(record.Value, cancellation);
         }
         catch (KvException failure)
         {

@@ -35,6 +35,11 @@ internal static unsafe partial class ProcessSyscalls
     public static int Checked(int result) =>
         result >= 0 ? result : throw new IOException($"cannot start the command: {Marshal.GetLastPInvokeErrorMessage()}");
 
+    public static bool Exists(int pid) => Kill(pid, 0) == 0 || Marshal.GetLastPInvokeError() == NotPermitted;
+
+    [LibraryImport(Libc, EntryPoint = "geteuid")]
+    public static partial uint EffectiveUser();
+
     [LibraryImport(Libc, EntryPoint = "kill", SetLastError = true)]
     public static partial int Kill(int pid, int signal);
 

@@ -7,25 +7,30 @@ namespace KvStore.Daemon.Ctl.Services.Checks;
 /// <summary>Keeps a <see cref="Registration"/> while a health check succeeds.</summary>
 internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> create, CtlContext context)
 {
+    private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(2);
+
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private Registration? _registration;
     private bool _wasAccepted;
     private string? _saidRefusal;
 
+    /// <summary>Whether a load balancer may have learnt of the program.</summary>
+    public bool WasListed { get; private set; }
+
     /// <summary>Returns when it is cancelled, and has deleted the records.</summary>
     /// <returns>Null, or earlier, the refusal of a token that the cluster had accepted.</returns>
     public async Task<KvException?> RunAsync(CancellationToken cancellation)
     {
-        var series = CheckSeries.OfRegistration(_clock.Elapsed);
+        var series = new CheckSeries(_clock.Elapsed);
         try
         {
             while (true)
             {
                 while (!series.TryBegin(_clock.Elapsed)) await Task.Delay(PauseBefore(series), cancellation);
-                series.OnResult(await check.RunAsync([], cancellation), _clock.Elapsed);
+                series.OnResult(await check.RunAsync([], cancellation), _clock.Elapsed + s_pause);
                 cancellation.ThrowIfCancellationRequested();
                 if (_registration?.Refusal is { } revoked) return revoked;
-                if (series.IsHealthy == false) await EndAsync("the check has failed three times");
+                if (series.IsFailing) await EndAsync("the check has failed three times");
                 else if (series.Failure is null && await BeginAsync() is { } refusal) return refusal;
             }
         }
@@ -45,6 +50,7 @@ internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> 
     private async Task<KvException?> BeginAsync()
     {
         if (_registration is not null) return null;
+        WasListed = true;
         try
         {
             await (_registration = create()).StartAsync();

@@ -5,32 +5,33 @@ using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Services.Checks;
 
-/// <summary>Runs the command of `--check`, and logs when its result changes. One run at a time.</summary>
+/// <summary>Runs the check of `--check`, and logs when its result changes. One run at a time.</summary>
 internal sealed class HealthCheck(string script, CtlContext context)
 {
+    public const string TimedOut = "the check timed out";
+
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>A check must not speak to systemd for the program, or take its sockets.</summary>
     private static readonly string[] s_withheld =
     [
         "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC",
-        "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
+        "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES", ProgramSocket.Variable,
     ];
 
     private string? _lastFailure;
 
     /// <param name="effect">What a success allows.</param>
     public static Option<string?> Option(string effect) =>
-        Symbols.Text("--check", "COMMAND", $"{effect} when this shell command succeeds within 5s");
+        Symbols.Text("--check", "CHECK", $"{effect} while this URL answers with 2xx, or this shell command succeeds");
 
     /// <returns>Null without the option.</returns>
-    /// <exception cref="UsageException">The command is missing.</exception>
+    /// <exception cref="UsageException">The check is missing or malformed.</exception>
     public static HealthCheck? Of(string? script, CtlContext context) => script?.Trim() switch
     {
         null => null,
-        "" or ['-', ..] =>
-            throw new UsageException("--check needs a shell command, such as 'curl -fsS localhost:8080'"),
-        _ => new HealthCheck(script, context),
+        "" or ['-', ..] => throw new UsageException($"--check needs a URL, such as {HttpCheck.Example}, or a command"),
+        var text => new HealthCheck(HttpCheck.Takes(text) ? HttpCheck.Validated(text) : script, context),
     };
 
     /// <returns>Null after a success. Otherwise how it has failed, without any of its output.</returns>
@@ -42,11 +43,9 @@ internal sealed class HealthCheck(string script, CtlContext context)
         try
         {
             var environment = ChildProcess.Variables(variables, context);
-            ChildProcess.Set(environment, [.. s_withheld.Select(name => (name, (string?)null))]);
-            ExemptLoopback(environment);
-            (var exit, errors) = await BriefProcess.RunAsync(
-                ["/bin/sh", "-c", script], environment, s_timeout, cancellation);
-            failure = exit.IsSuccess ? null : exit.IsExpired ? "the check timed out" : $"the check {exit.Brief}";
+            (failure, errors) = await (HttpCheck.Takes(script)
+                ? HttpCheck.RunAsync(script, environment, s_timeout, cancellation)
+                : RunScriptAsync(environment, cancellation));
         }
         catch (Exception cause) when (cause is IOException or UnauthorizedAccessException)
         {
@@ -56,6 +55,16 @@ internal sealed class HealthCheck(string script, CtlContext context)
         if (cancellation.IsCancellationRequested || failure == _lastFailure) return failure;
         context.Warn(failure is null ? "the check has succeeded" : errors is "" ? failure : $"{failure}: {errors}");
         return _lastFailure = failure;
+    }
+
+    private async Task<(string? Failure, string Errors)> RunScriptAsync(
+        List<byte[]> environment, CancellationToken cancellation)
+    {
+        ChildProcess.Set(environment, [.. s_withheld.Select(name => (name, (string?)null))]);
+        ExemptLoopback(environment);
+        var (exit, errors) =
+            await BriefProcess.RunAsync(["/bin/sh", "-c", script], environment, s_timeout, cancellation);
+        return (exit.IsSuccess ? null : exit.IsExpired ? TimedOut : $"the check {exit.Brief}", errors);
     }
 
     /// <summary>The program's proxy cannot reach the program, but curl and wget would ask it for localhost.</summary>

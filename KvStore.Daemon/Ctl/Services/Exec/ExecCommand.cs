@@ -2,6 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Services.Checks;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Services.Watching;
@@ -30,27 +31,34 @@ internal sealed class ExecCommand : CtlCommand
     private readonly Option<TimeSpan?> _stopTimeout = Symbols.Duration(
         "--stop-timeout", "the time from SIGTERM to SIGKILL (default 30s)");
     private readonly Option<string?> _fallback = Symbols.Text(
-        "--fallback", "FILE", "keep the last good values in this file, and use them in an outage or after a bad change");
+        "--fallback", "FILE", "also keep the last good values in this file, for a start in an outage or a halt");
     private readonly Option<TimeSpan?> _trial = Symbols.Duration(
-        "--trial", "how long CMD must run before its values count as good (default 10s)");
-    private readonly Option<string?> _check = HealthCheck.Option("after --trial, count the values as good only");
-    private readonly Option<string?> _rolling = RollingOption.Create("restart CMD");
+        "--trial", "how long CMD must serve to prove its values (default 10s, tripled on the first host)");
+    private readonly Option<string?> _check = HealthCheck.Option("count CMD as healthy only");
+    private readonly Option<string?> _rolling = Symbols.Text(
+        "--rolling", "KEY", "record whose turn it is in this key (default: one for the service and its first prefix)");
+    private readonly Option<bool> _noRolling = Symbols.Flag("--no-rolling", "restart without waiting for a turn");
+    private readonly Option<bool> _yes =
+        Symbols.Flag(Doubt.OptionName, "start CMD even without any variable, or with values that stay encrypted");
 
     public ExecCommand() : base("exec", "run a command with keys as environment variables", """
         kvctl exec --env {shop}/env/ -- /usr/bin/shop
-        kvctl exec --env {shop}/env/ --restart-on-change --rolling {shop}/rollout \
-          --fallback env.fallback --check 'curl -f localhost:$PORT' -- /usr/bin/shop
-        """) =>
+        kvctl exec --env {shop}/env/ --restart-on-change --fallback env.fallback \
+          --check 'http://localhost:$PORT/health' -- /usr/bin/shop
+        """)
+    {
         AddOptions(_prefixes, _mapNames, _allowed, _identity, _wait, _restart, _settle, _stopTimeout, _fallback, _trial,
-            _check, _rolling);
+            _check, _rolling, _noRolling, _yes);
+        Exclusive(_rolling, _noRolling);
+    }
 
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
         "The key {shop}/env/PORT becomes the variable PORT. kvctl then replaces itself with CMD, so no shell sees the "
         + "values. CMD does not start if a key is an invalid variable name, or a reserved one such as LD_PRELOAD. "
-        + "With --restart-on-change, new values count as bad if CMD crashes during --trial, or fails --check three "
-        + "times. With --fallback, kvctl then returns to the last good values, and retries the new ones once.";
+        + "With --restart-on-change, the instances of a service restart one at a time. If CMD crashes with new values, "
+        + "or fails --check, kvctl returns to the last good ones, and the other instances keep theirs.";
 
     public override bool IsService => true;
 
@@ -64,7 +72,7 @@ internal sealed class ExecCommand : CtlCommand
         var (allowed, restarts) = (parse.GetValue(_allowed) ?? [], parse.GetValue(_restart));
         if (allowed.FirstOrDefault(name => !EnvironmentSyntax.IsName(name)) is { } wrong)
             throw new UsageException($"--allow: '{wrong}' is not the name of one variable");
-        foreach (var option in (Option[])[_settle, _stopTimeout, _trial, _check, _rolling])
+        foreach (var option in (Option[])[_settle, _stopTimeout, _trial, _check, _rolling, _noRolling])
             if (!restarts && parse.GetResult(option) is { Implicit: false })
                 throw new UsageException($"{option.Name} works only with {_restart.Name}");
 
@@ -85,22 +93,26 @@ internal sealed class ExecCommand : CtlCommand
         var environment = new CommandEnvironment(prefixes, parse.GetValue(_allowed) ?? [], parse.GetValue(_mapNames))
         {
             Identity = AgeIdentity.Of(parse.GetValue(_identity)),
-            Warn = context.Warn,
+            Insists = parse.GetValue(_yes),
         };
         var file = FallbackOf(parse, environment, context);
         using var status = new ServiceStatus(context);
 
         // Without restarts, kvctl will not be there to see the end of a trial.
         var trial = run is null ? TimeSpan.Zero : parse.GetValue(_trial) ?? s_usualTrial;
-        var choice = new ValueChoice(trial, Random.Shared) { HasCheck = parse.GetValue(_check) is not null };
+        var choice = new ValueChoice(trial, Random.Shared)
+        {
+            HasCheck = parse.GetValue(_check) is not null,
+            TakesTurns = !parse.GetValue(_noRolling),
+        };
         var supply = new ValueSupply(environment, choice, file, status.Pin, context.Warn);
         try
         {
-            run?.Reporter.Report(new(ServiceState.Behind, Digests: null, "it is starting"));
+            run?.Reporter.Report(new(ServiceState.Behind, Digests: null, ServiceStanding.Starting));
             await OfferFirstValuesAsync(parse, supply, status, context);
             if (run is not null) return await SuperviseAsync(parse, command, supply, status, run, context);
         }
-        catch (KvException) when (choice.Standing(TimeSpan.Zero) is { State: ServiceState.Rejected } refusal)
+        catch (KvException) when (choice.Standing() is { State: ServiceState.Rejected } refusal)
         {
             // The report of the exit must name the refused records.
             run?.Reporter.Report(refusal);
@@ -144,16 +156,20 @@ internal sealed class ExecCommand : CtlCommand
             new RecordWatcher(prefix, new(), parse.GetValue(_settle), status, run.Client, context, supply.Fallback));
         await using var watches = new WatcherGroup([.. watchers], context.Interrupted);
         using var wakeup = new Wakeup();
-        await using var turn = RollingOption.KeyOf(parse.GetValue(_rolling), sources: []) is { } key
-            ? new TurnKeeper(key, run, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context)
-            : null;
-        var restarter = new Restarter(command, supply, watches, wakeup, run.Reporter, context)
+        using var socket = new ProgramSocket(status, context);
+        var key = RollingOption.KeyOf(
+            parse.GetValue(_rolling), parse.GetValue(_noRolling), run.Reporter.Process, run.Reporter.Sources);
+        await using var turn = key is null
+            ? null
+            : new TurnKeeper(key, run, watches, parse.GetValue(_trial) ?? s_usualTrial, wakeup.Set, context);
+        var restarter = new Restarter(command, supply, watches, wakeup, run, context)
         {
             Turn = turn,
             Check = HealthCheck.Of(parse.GetValue(_check), context),
+            Socket = socket,
+            StopTimeout = parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout,
         };
-        var exit = await restarter.RunAsync(parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout);
-        return exit.OwnCode;
+        return (await restarter.RunAsync()).OwnCode;
     }
 
     private FallbackFile? FallbackOf(ParseResult parse, CommandEnvironment environment, CtlContext context)

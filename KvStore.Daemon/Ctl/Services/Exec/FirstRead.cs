@@ -18,39 +18,18 @@ internal static class FirstRead
     /// <summary>Whether one batch can change several prefixes.</summary>
     public static bool ShareTag(CommandEnvironment environment) => ByTag(environment).Any(places => places.Length > 1);
 
-    /// <param name="asksTopology">Whether the caller needs the cluster id, and must know of a restore.</param>
+    /// <param name="asksTopology">Whether the caller needs the cluster id.</param>
     public static async Task<Reading> FetchAsync(
         CommandEnvironment environment, ReadConsistency consistency, bool asksTopology, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var before = asksTopology ? await client.FetchTopologyAsync(default, context.Interrupted) : null;
+        var topology = asksTopology ? await client.FetchTopologyAsync(default, context.Interrupted) : null;
         var scans = await ScanAllAsync(client, consistency, environment, context);
-        var reading = new Reading(
-            [.. scans.Select(scan => scan.Records)], scans.Any(scan => scan.IsStale), before?.ClusterId ?? 0)
+        return new Reading(
+            [.. scans.Select(scan => scan.Records)], scans.Any(scan => scan.IsStale), topology?.ClusterId ?? 0)
         {
             Digests = [.. scans.Select(scan => scan.Digest)],
         };
-        if (before is null || !scans.Any(scan => scan.Records is [])) return reading;
-
-        // A restore may have begun or ended between the scans.
-        var after = await client.FetchTopologyAsync(default, context.Interrupted);
-        return reading with { MayBeRestoring = after.Restore.IsRunning || after.Restore != before.Restore };
-    }
-
-    /// <summary>Whether the prefixes that a watch shows as empty are so outside a restore.</summary>
-    public static async Task<bool> ConfirmsEmptyAsync(
-        ScanRecord[][] watched, CommandEnvironment environment, CtlContext context)
-    {
-        if (!watched.SkipWhile(part => part is []).Any(part => part is [])) return true;
-        try
-        {
-            var read = await FetchAsync(environment, ReadConsistency.Quorum, asksTopology: true, context);
-            return !read.MayBeRestoring && watched.Zip(read.Records).All(part => part is not ([], [_, ..]));
-        }
-        catch (KvException)
-        {
-            return false;
-        }
     }
 
     /// <summary>Ends well within systemd's start timeout, however many nodes or DNS lookups hang.</summary>

@@ -7,9 +7,6 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 /// <param name="ClusterId">0 if it is not known.</param>
 internal sealed record Reading(ScanRecord[][] Records, bool IsStale, UInt128 ClusterId)
 {
-    /// <summary>Whether a restore may still fill the prefixes that are empty.</summary>
-    public bool MayBeRestoring { get; init; }
-
     public bool IsWatched { get; init; }
 
     /// <summary>

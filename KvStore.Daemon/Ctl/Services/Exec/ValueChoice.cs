@@ -1,85 +1,93 @@
 using KvStore.Daemon.Ctl.Framework.Children;
-using KvStore.Daemon.Ctl.Services.Checks;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Health;
-using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
+/// <summary>How kvctl ends after its command.</summary>
+/// <param name="State">What it reports, unless that is null.</param>
+internal sealed record Ending(ServiceState? State, string Reason);
+
 /// <summary>
-/// Decides which values a command runs with and when, and which are saved as good. It has no I/O, and takes the time
-/// as a parameter. <see cref="ValueState"/> has the transitions, and docs/reference/fallback-file.md the rules.
+/// Decides which values a command runs with and when, and which count as good. It has no I/O, and takes the time as a
+/// parameter. docs/reference/services.md has the rules.
 /// </summary>
-/// <param name="trial">How long the command must run before its values are proven.</param>
-/// <param name="jitter">All hosts restart together, and should not repeat that after a failure.</param>
+/// <param name="trial">How long the command must serve before its values are proven.</param>
 internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 {
-    private const int Attempts = 2;
     private const int MaxNamedKeys = 10;
-    private const int ShortestPauseMs = 3_000;
-    private const int LongestPauseMs = 10_000;
 
-    private static readonly Backoff s_rewritePauses = new(TimeSpan.FromSeconds(5), TimeSpan.FromMinutes(10));
+    /// <summary>The first trial of a change, and the limit of a start, are so many times as long as usual.</summary>
+    private const int Margin = 3;
 
-    private readonly EmptyPrefixes _empty = new();
-    private ValueState _state;
+    /// <summary>Without an earlier start to go by, a start may take so many trials.</summary>
+    private const int UnknownStartTrials = 30;
+
+    /// <summary>For this long after the beginning of its trial, a change is blamed for a crash.</summary>
+    private static readonly TimeSpan s_probation = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan s_standbyPause = TimeSpan.FromSeconds(2);
+
     private Offer _offer = new(Values: null, IsStale: true);
+    private Attempts _attempts = new(jitter);
     private Run? _run;
 
-    /// <summary>The last failure with the latest variables, or null.</summary>
-    private Failure? _failure;
+    /// <summary>The good values before <see cref="Saved"/>, while those are on probation.</summary>
+    private (ValueSet Values, TimeSpan Until)? _previous;
 
     /// <summary>The last values with which this command line has passed a trial, or null.</summary>
     private ValueSet? _passed;
 
+    private bool _hasReturned;
+    private TimeSpan _now;
+
     /// <summary>Whether a health check must succeed, too, before a trial is passed.</summary>
     public bool HasCheck { get; init; }
 
+    /// <summary>Whether other instances may have tried a change first.</summary>
+    public bool TakesTurns { get; init; }
+
+    /// <summary>The last good values.</summary>
     public ValueSet? Saved { get; private set; }
 
+    /// <summary>How long the last start took until its check succeeded, or null.</summary>
+    public TimeSpan? StartTime { get; private set; }
+
     /// <summary>What the command should run with. Null if it cannot start.</summary>
-    public ValueSet? Wanted => _state.UsesCopy ? Saved : Latest ?? Saved;
+    public ValueSet? Wanted => _attempts.IsSetAside ? Saved : Latest ?? Saved;
 
     /// <summary>Why some or all wanted values are the saved ones, or null.</summary>
-    public string? Reason => _state.UsesCopy
-        ? $"with the new values, {_failure!.Sentence}; changed: {_failure.Changed}{Outlook}"
+    public string? Reason => _attempts is { IsSetAside: true, Last: { } failure }
+        ? $"with the new values, {failure.Sentence}; changed: {failure.Changed}{Outlook}"
         : _offer.CopyReason;
-
-    /// <inheritdoc cref="EmptyPrefixes.IsStarting"/>
-    public bool IsStarting => _empty.IsStarting;
 
     /// <summary>
     /// Whether the command has ended with the saved values, too, and must wait for its second attempt.
     /// </summary>
-    public bool IsPausing => _state is { Latest: ValueVerdict.Paused, IsStopping: true } && RunsWith(Saved);
+    public bool IsPausing => _attempts.AwaitsSecond && _run is { Trial.IsOver: true } && RunsWith(Saved);
 
-    /// <summary>Whether the time of its trial is not over yet, so that a wait for a lock matters.</summary>
-    public bool IsInTrial => _state.Run is RunPhase.Trial or RunPhase.AwaitingLock or RunPhase.Standby;
+    /// <summary>Whether time or a lock can still change the verdict on this run.</summary>
+    public bool IsInTrial => _run is { Trial.IsOver: false } && (!HasLasted || IsOnProbation);
 
-    /// <summary>When <see cref="Advance"/> has work, or null.</summary>
-    public TimeSpan? Due => ((TimeSpan?[])[TrialEnd, NextAttempt, Checks?.Due]).Min();
-
-    /// <summary>
-    /// Whether the command must stop for its failed checks. That needs no turn, because it does not serve.
-    /// </summary>
-    public bool MustStop => _state.Run == RunPhase.Failing;
+    /// <summary>When <see cref="Advance"/> or <see cref="TakeCheck"/> has work, or null.</summary>
+    public TimeSpan? Due => ((TimeSpan?[])[_run?.Trial.Due, _attempts.Due]).Min();
 
     /// <summary>Whether the command runs, and should have other variables.</summary>
-    public bool WantsRestart => !_state.IsStopping && !MustStop && _run is not null && !RunsWith(Wanted);
+    public bool WantsRestart => _run is { Trial.IsOver: false } && !MustStop && !RunsWith(Wanted);
 
-    /// <summary>Whether the first run can have the saved values, and leave other ones to its turn.</summary>
-    public bool MayDefer => _run is null && Saved?.HasVariablesOf(Wanted) == false;
+    /// <summary>Whether the next run can have the saved values, and leave other ones to its turn.</summary>
+    public bool MayDefer => Saved?.HasVariablesOf(Wanted) == false && !RunsWith(Saved);
 
-    /// <summary>A standby releases the turn, too. It may never get the lock.</summary>
     public TurnNeed TurnNeed => WantsRestart ? (_offer.IsStale ? TurnNeed.Later : TurnNeed.Take)
-        : _state.Run is RunPhase.Passed or RunPhase.Standby && RunsWith(Latest) && IsCurrent ? TurnNeed.Release
+        : IsDone && RunsWith(Latest) && IsCurrent ? TurnNeed.Release
         : TurnNeed.Keep;
 
+    public bool HasPassed => _run?.Trial.Phase == RunPhase.Passed;
+
     /// <summary>Whether the saved values are wanted and have passed this trial, and the watch is current.</summary>
-    public bool HasProvenSaved =>
-        _state.HasPassed && !_offer.IsStale && RunsWith(Saved) && RunsWith(Wanted);
+    public bool HasProvenSaved => HasPassed && !_offer.IsStale && RunsWith(Saved) && RunsWith(Wanted);
 
     private ValueSet? Latest => _offer.Values;
 
@@ -87,66 +95,66 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     private bool HasOtherValues => Saved is not null && !RunsWith(Saved);
 
-    private CheckSeries? Checks => _state.IsChecked ? _run!.Checks : null;
+    private RunPhase? LivePhase => _run is { Trial: { IsOver: false } live } ? live.Phase : null;
 
-    private TimeSpan? TrialEnd => _state.Run is RunPhase.Trial or RunPhase.AwaitingLock ? _run!.TrialEnd : null;
+    /// <summary>
+    /// Whether the next instance may follow. A standby may never get its lock. A start without a copy has the short
+    /// trial, but may have inherited the turn of a change.
+    /// </summary>
+    private bool IsDone => LivePhase == RunPhase.Standby
+        || (LivePhase == RunPhase.Passed && (_run!.HadGoodValues || _run.IsProvenElsewhere || HasLasted));
 
-    private string Outlook => _state.Latest == ValueVerdict.Paused ? "; a second attempt follows" : "";
+    private bool HasLasted => HasPassed && _run!.Trial.Served >= Margin * trial;
 
-    private TimeSpan? NextAttempt =>
-        _state.Latest is ValueVerdict.Paused or ValueVerdict.Rewritten ? _failure!.NextAttempt : null;
+    private bool IsOnProbation =>
+        !HasPassed || (_run!.Trial.Served < s_probation && (HasOtherValues || _previous is not null));
+
+    /// <summary>A command that fails its checks does not serve, so its stop needs no turn.</summary>
+    private bool MustStop => _run?.Trial.Phase == RunPhase.Failed && HasOtherValues;
+
+    private string Outlook => _attempts.AwaitsSecond ? "; a second attempt follows" : "";
 
     /// <summary>Returns what the service reports.</summary>
-    public ServiceStanding Standing(TimeSpan now)
+    public ServiceStanding Standing()
     {
-        if (_offer.Refusal is { } refusal) return new(ServiceState.Rejected, refusal.Digests, refusal.Reason);
-        if (Latest is null) return new(ServiceState.Behind, null, "it uses its fallback copy");
-        var (state, reason) = StateOf(Latest, now);
-        var marks = state != ServiceState.Current ? (_failure is null ? ServiceMarks.None : ServiceMarks.HasFailed)
-            : _state.Run == RunPhase.Standby ? ServiceMarks.IsStandby : ServiceMarks.None;
-        return new(state, Latest.Digests, reason) { Marks = marks };
+        var standing = _offer.Refusal is { } refusal ? new(ServiceState.Rejected, refusal.Digests, refusal.Reason)
+            : Latest is null ? new(ServiceState.Behind, null, "it uses its fallback copy")
+            : StandingWith(Latest);
+        return HasCheck ? standing : standing.With(ServiceMarks.LacksCheck);
     }
 
     /// <summary>
-    /// Whether an end of the command is a failure. A clean exit in a trial is a failure if this command line has passed
-    /// a trial with other values. Any other command may be a job, which must not be repeated.
+    /// Whether an end of the command is a failure. A clean exit on probation is one if this command line has passed a
+    /// trial with other values. Any other command may be a job, which must not be repeated.
     /// </summary>
-    public bool IsFailure(ChildExit exit)
-    {
-        var isChanged = _failure is not null || (_passed is not null && !RunsWith(_passed));
-        return exit.IsFailure || (isChanged && !_state.HasPassed && !exit.FollowsSignal);
-    }
-
-    /// <summary>Describes the failure that ends kvctl. It names a change only if that was still in its trial.</summary>
-    public string Describe(ChildExit exit) => WithChange(exit.Brief);
+    public bool IsFailure(ChildExit exit) =>
+        exit.IsFailure || (_run is { IsService: true, IsStopped: false } && IsOnProbation && !exit.FollowsSignal);
 
     /// <param name="isProven">Whether this command line has passed a trial with them.</param>
-    public void OnLoaded(ValueSet saved, bool isProven = false) => (Saved, _passed) = (saved, isProven ? saved : null);
+    public void OnLoaded(ValueSet saved, bool isProven = false, TimeSpan? startTime = null) =>
+        (Saved, _passed, StartTime) = (saved, isProven ? saved : null, startTime);
 
     /// <summary>The cluster has answered. <see cref="OnValues"/> or <see cref="OnRefused"/> follows.</summary>
-    /// <returns>Its records, with the old ones for each emptied prefix that keeps them.</returns>
+    /// <returns>
+    /// Its records. The prefixes before the first one with keys keep their old records, because users replace a
+    /// configuration by deleting it and importing the new one.
+    /// </returns>
     public ScanRecord[][] OnReading(Reading reading)
     {
         _offer = _offer with { IsStale = reading.IsStale };
-        return _empty.Fill(reading, Wanted);
+        var empty = reading.Records.TakeWhile(part => part is []).Count();
+        return Wanted is { } old ? [.. old.Records[..empty], .. reading.Records[empty..]] : reading.Records;
     }
 
     /// <summary>The cluster has valid values.</summary>
     /// <param name="reason">Why a part of them comes from the saved ones, if one does.</param>
     public void OnValues(ValueSet values, string? reason = null)
     {
-        if (!values.HasVariablesOf(Latest))
-        {
-            _failure = null;
-            Apply(ValueEvent.NewVariables);
-        }
-        else if (_state.UsesCopy && values.RewritesAny(Saved!.ChangesIn(_failure!.Values.Records)))
-        {
-            Apply(ValueEvent.Rewrite);
-        }
-
+        if (!values.HasVariablesOf(Latest)) _attempts = new Attempts(jitter);
+        else if (_attempts.IsRejected && values.RewritesAny(Saved!.ChangesIn(_attempts.Last!.Values.Records)))
+            _attempts.OnRewrite();
         _offer = new Offer(values, _offer.IsStale, reason);
-        if (RunsWith(values)) _run = _run! with { Values = values };
+        if (RunsWith(values)) _run!.Values = values;
     }
 
     /// <summary>The cluster's records give no values.</summary>
@@ -169,57 +177,71 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <param name="isTurnTaken">Whether another instance has the turn. The wanted values may fail there.</param>
     public ValueSet Start(bool isTurnTaken = false)
     {
-        var values = isTurnTaken && MayDefer ? Saved : Wanted;
-        _run = new Run(values ?? throw new InvalidOperationException("the command has no values"), _run?.Values);
-        Apply(ValueEvent.Start);
-        return _run.Values;
+        var values = (isTurnTaken && MayDefer ? Saved : Wanted)
+            ?? throw new InvalidOperationException("the command has no values");
+        var isChange = (Saved ?? _run?.Values)?.HasVariablesOf(values) == false
+            && !values.HasVariablesOf(_previous?.Values);
+        var startLimit = Longer(trial, (Margin * StartTime) ?? (UnknownStartTrials * trial));
+
+        // A second attempt must outlast the first.
+        var least = trial + (values.HasVariablesOf(Latest) ? _attempts.Last?.Served ?? default : default);
+        var length = Longer(least, isChange ? Margin * trial : trial);
+        _run = new Run(new Trial(trial, HasCheck ? startLimit : null) { Length = length }, _run?.Values, least)
+        {
+            Values = values,
+            HadGoodValues = Saved is not null,
+            IsService = _attempts.Last is not null || _passed?.HasVariablesOf(values) == false,
+        };
+        return values;
     }
 
-    /// <summary>The command's process exists, so its trial begins.</summary>
-    public void OnRunning(TimeSpan now)
-    {
-        _run = _run! with { TrialEnd = now + trial };
-        Apply(ValueEvent.Running);
-    }
+    /// <summary>The command's process exists.</summary>
+    public void OnRunning(TimeSpan now) => _run!.Trial.Begin(now);
 
-    /// <summary>Says which lock the command uses, if any. A wait for it is no part of the trial.</summary>
-    public void OnLock(LockUse? use, TimeSpan now)
-    {
-        var (before, waits) = (_state, use is { IsWaiting: true });
-        _run = _run! with { Lock = use };
-        Apply(waits ? ValueEvent.LockWait : ValueEvent.LockWaitOver);
-        if (_state == before) return;
-        _run = waits
-            ? _run! with { TrialLeft = _run.TrialEnd - now, TrialEnd = now + trial }
-            : _run! with { TrialEnd = now + _run.TrialLeft };
-    }
+    /// <inheritdoc cref="Trial.OnLock"/>
+    public void OnLock(LockUse? use, TimeSpan now) => _run?.Trial.OnLock(use, now);
 
-    /// <summary>The command has ended, or is told to. The time that this takes is no part of its trial.</summary>
-    public void OnStopping() => Apply(ValueEvent.Stop);
-
-    /// <summary>Ends the trial and the pause, if their time has come.</summary>
     public void Advance(TimeSpan now)
     {
-        if (now >= TrialEnd) Apply(ValueEvent.TrialOver);
-        if (now >= NextAttempt) Apply(ValueEvent.PauseOver);
-        if (_state.Run == RunPhase.Checking && !HasCheck) Apply(ValueEvent.Healthy);
-        if (_state.Run == RunPhase.Checking) _run = _run! with { Checks = _run.Checks ?? CheckSeries.OfTrial(now) };
-        if (_state.Run != RunPhase.Passed) return;
+        _now = now;
+        _run?.Trial.Advance(now);
+        _attempts.Advance(now);
+        if (now >= _previous?.Until && _run is { Trial.IsOver: false }) _previous = null;
+        if (LivePhase != RunPhase.Passed) return;
         _passed = _run!.Values;
-        if (RunsWith(Latest)) _failure = null;
+        if (RunsWith(Latest)) _attempts.OnPassed();
+        else if (RunsWith(Saved)) _attempts.HasCopyFailed = false;
     }
 
     /// <returns>The variables for a health check, if one must begin now.</returns>
-    public ValueSet? TakeCheck(TimeSpan now) => Checks?.TryBegin(now) == true ? _run!.Values : null;
+    public ValueSet? TakeCheck(TimeSpan now) => _run?.Trial.TakeCheck(now) == true ? _run.Values : null;
 
-    /// <summary>A check has ended. One that an earlier run of the command has begun does not count.</summary>
-    /// <param name="failure">Null after a success.</param>
+    /// <inheritdoc cref="Trial.OnCheck"/>
     public void OnCheck(string? failure, TimeSpan now)
     {
-        if (Checks is not { Due: null } checks) return;
-        checks.OnResult(failure, now);
-        if (checks.IsHealthy is not { } isHealthy) return;
-        Apply(isHealthy ? ValueEvent.Healthy : HasOtherValues ? ValueEvent.UnhealthyWithCopy : ValueEvent.Unhealthy);
+        _run!.Trial.OnCheck(failure, now);
+        StartTime = _run.Trial.StartTime ?? StartTime;
+    }
+
+    /// <returns>Whether to ask now what the other instances report. <see cref="OnOthers"/> takes the answer.</returns>
+    public bool TakeQuestion()
+    {
+        if (_run is not { IsProvenElsewhere: false } run || !RunsWith(Latest) || !IsCurrent || _now < run.AsksAt)
+            return false;
+        var isLong = TakesTurns && LivePhase == RunPhase.Trial && run.Trial.Length > run.LeastLength;
+        if (LivePhase != RunPhase.Standby && !(isLong && 2 * run.Trial.Served >= trial)) return false;
+        run.AsksAt = TimeSpan.MaxValue;
+        return true;
+    }
+
+    /// <param name="others">Null if the nodes have not answered.</param>
+    public void OnOthers(OtherInstances? others)
+    {
+        var (run, isStandby) = (_run!, LivePhase == RunPhase.Standby);
+        if (isStandby) run.AsksAt = _now + s_standbyPause;
+        if (others is null || !RunsWith(Latest) || Latest!.Digests is not { } digests) return;
+        run.IsProvenElsewhere = isStandby ? others.HasHolderProven(digests) : others.HaveLastedWith(digests);
+        if (run.IsProvenElsewhere) run.Trial.Length = run.LeastLength;
     }
 
     /// <summary>
@@ -228,75 +250,116 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// </summary>
     public ValueSet? TakeSave()
     {
-        if (!_state.HasPassed || _offer.IsStale || Latest is null || _run!.Values is not { IsStale: false } good)
-            return null;
+        if (Interlocked.Exchange(ref _hasReturned, false)) return Saved;
+        var isProven = LivePhase == RunPhase.Passed || (LivePhase == RunPhase.Standby && _run!.IsProvenElsewhere);
+        if (!isProven || _offer.IsStale || Latest is null || _run!.Values is not { IsStale: false } good) return null;
         if (!RunsWith(Latest) && RunsWith(Saved)) return null;
+        if (HasOtherValues)
+        {
+            var isUndo = good.HasVariablesOf(_previous?.Values);
+            _previous = isUndo ? null : (Saved!, _now + s_probation - _run.Trial.Served);
+        }
+
         var isRewrite = _run.HasSaved && good.HasRecordsOf(Saved!);
-        (Saved, _run) = (good, _run with { HasSaved = true });
+        (Saved, _run.HasSaved) = (good, true);
         return isRewrite ? null : good;
     }
 
-    /// <summary>The command has ended by itself, or after <see cref="MustStop"/>.</summary>
-    /// <returns>Whether to start it again.</returns>
-    public bool OnExit(ChildExit exit, TimeSpan now)
+    /// <param name="mayRestart">Whether the command may stop for a change now.</param>
+    /// <returns>Why the command must be stopped now, for the log. Otherwise null.</returns>
+    public string? TakeStop(bool mayRestart, string name)
     {
-        var check = _state.Run is RunPhase.Failing ? _run!.Checks!.Failure : null;
-        Apply(ValueEvent.Exit);
-        if (IsPausing && (exit.IsFailure || !exit.FollowsSignal)) return true;
-        if (_state.HasPassed || (check is null && !IsFailure(exit))) return false;
-        var hasOthers = HasOtherValues;
-        if (!RunsWith(Latest)) return hasOthers || !RunsWith(Wanted);
-        var count = (_failure?.Count ?? 0) + 1;
-        var changed = hasOthers ? _run!.Values.NamesChangedSince(Saved!) : "";
-        _failure = new Failure(
-            count, check ?? exit.Brief, check ?? $"the program {exit}", Latest!, changed, now + PauseAfter(count));
-        if (hasOthers) Apply(count < Attempts ? ValueEvent.Failure : ValueEvent.LastFailure);
-        return hasOthers;
+        if (LivePhase is null || !(MustStop || (mayRestart && WantsRestart))) return null;
+        _run!.IsStopped = true;
+        OnStopping();
+        return MustStop
+            ? $"stopping {name}, because {_run.Trial.Failure}"
+            : $"restarting {name}; changed: {Wanted!.NamesChangedSince(_run.Values)}";
     }
 
-    private (ServiceState State, string Reason) StateOf(ValueSet latest, TimeSpan now)
-    {
-        var failure = _failure is { Changed.Length: > 0 }
-            ? $"{_failure.Brief}; changed: {_failure.Changed}{Outlook}"
-            : _failure?.Brief;
+    /// <summary>The command has ended, or is told to. The time that this takes is no part of its trial.</summary>
+    public void OnStopping() => _run?.Trial.End();
 
-        // The end of a restore may still drop a kept prefix, which gives the same records another attempt.
-        if (_state.Latest == ValueVerdict.Rejected && (latest.KeptPrefix is null || !IsStarting))
-            return (ServiceState.Rejected, failure!);
-        if (latest.KeptPrefix is { } kept) return (ServiceState.Behind, kept);
-        if (!RunsWith(latest)) return (ServiceState.Trial, failure ?? "");
-        return _state.Run switch
+    /// <returns>Null if the command starts again.</returns>
+    public Ending? OnExit(ChildExit exit, TimeSpan now)
+    {
+        OnStopping();
+        var (run, isCrash) = (_run!, !_run!.IsStopped);
+        if (!isCrash && !MustStop) return null;
+        if (IsPausing && (exit.IsFailure || !exit.FollowsSignal))
         {
-            RunPhase.Passed or RunPhase.Standby when !latest.IsWatched => (ServiceState.Behind, "it has no watch yet"),
-            RunPhase.Passed or RunPhase.Standby => (ServiceState.Current, $"{_run!.Lock}"),
-            RunPhase.Unhealthy => (ServiceState.Rejected, WithChange(_run!.Checks!.Failure!)),
-            RunPhase.Checking or RunPhase.Failing =>
-                (ServiceState.Trial, _run!.Checks?.Failure ?? "its check is running"),
-            RunPhase.StoppingAfterTrial => (ServiceState.Trial, "it is stopping"),
-            RunPhase.AwaitingLock => (ServiceState.Trial, failure ?? "it waits for a lock"),
-            RunPhase.Trial => (ServiceState.Trial, failure ?? $"its trial ends within {Rounded(_run!.TrialEnd - now)}"),
-            _ => (ServiceState.Trial, failure ?? ""),
-        };
+            _attempts.HasCopyFailed = true;
+            return null;
+        }
+
+        if (isCrash && !IsFailure(exit)) return new(exit.FollowsSignal ? null : ServiceState.Stopped, exit.Brief);
+        if (!IsOnProbation) return new(ServiceState.Exited, exit.Brief);
+        if (RunsWith(Saved) && _previous is var (good, _))
+            (Saved, _passed, _previous, _hasReturned) = (good, good, null, true);
+        if (RunsWith(Latest))
+        {
+            var failure = new Failure(
+                isCrash ? exit.Brief : run.Trial.Failure, isCrash ? $"the program {exit}" : run.Trial.Failure, Latest!,
+                HasOtherValues ? run.Values.NamesChangedSince(Saved!) : "", run.Trial.Served);
+            _attempts.OnFailure(failure, isCrash, HasOtherValues, now);
+        }
+
+        return HasOtherValues || !RunsWith(Wanted) ? null : new(ServiceState.Exited, WithChange(exit.Brief));
     }
 
-    private string WithChange(string failure) => _state.HasPassed || _run!.Before is null || RunsWith(_run.Before)
-        ? failure
-        : $"{failure}; changed: {_run.Values.NamesChangedSince(_run.Before)}";
+    private static TimeSpan Longer(TimeSpan a, TimeSpan b) => a > b ? a : b;
 
     /// <summary>Rounds up to the interval of reports, because each new text causes a report.</summary>
     private static string Rounded(TimeSpan time) => SpokenDuration.Of(TimeSpan.FromMilliseconds(
         Math.Max(1, Math.Ceiling(time.TotalMilliseconds / ServiceReport.IntervalMs)) * ServiceReport.IntervalMs));
 
-    /// <summary>
-    /// Each attempt with rejected values stops the command, and a job may rewrite a key every second.
-    /// </summary>
-    private TimeSpan PauseAfter(int failures) => failures < Attempts
-        ? TimeSpan.FromMilliseconds(jitter.Next(ShortestPauseMs, LongestPauseMs))
-        : s_rewritePauses.After(failures - Attempts);
+    private ServiceStanding StandingWith(ValueSet latest)
+    {
+        var failure = _attempts.Last switch
+        {
+            null => null,
+            { Changed: "" } last => last.Brief,
+            var last when _attempts.HasCopyFailed => $"{last.Brief}, also with the previous values{Outlook}",
+            var last => $"{last.Brief}; changed: {last.Changed}{Outlook}",
+        };
+        var (state, reason, marks) = _attempts.IsRejected ? (ServiceState.Rejected, failure!, default)
+            : latest.KeptPrefix is { } kept ? (ServiceState.Behind, kept, default)
+            : RunsWith(latest) ? StateOf(_run!, failure)
+            : (ServiceState.Trial, failure ?? "", default);
+        if (failure is not null && state != ServiceState.Current) marks |= ServiceMarks.HasFailed;
+        if (_attempts.HasCopyFailed) marks |= ServiceMarks.HasCopyFailed;
+        return new(state, latest.Digests, reason) { Marks = marks };
+    }
+
+    private (ServiceState, string, ServiceMarks) StateOf(Run run, string? failure) => run.Trial switch
+    {
+        { IsOver: true } => (ServiceState.Trial, failure ?? "it is stopping", default),
+        { Phase: RunPhase.Passed or RunPhase.Standby } when !run.Values.IsWatched =>
+            (ServiceState.Behind, "it has no watch yet", default),
+        { Phase: RunPhase.Passed, Symptom: { } symptom, FailsRepeatedly: var isDown } => (
+            isDown ? ServiceState.Rejected : ServiceState.Trial, $"{symptom} after its trial",
+            ServiceMarks.IsUnhealthy),
+        { Phase: RunPhase.Passed, Lock: var held } =>
+            (ServiceState.Current, $"{held}", HasLasted ? ServiceMarks.HasLasted : default),
+        { Phase: RunPhase.Standby, Lock: var awaited } => run.IsProvenElsewhere
+            ? (ServiceState.Current, $"{awaited}", ServiceMarks.IsStandby)
+            : (ServiceState.Trial, "standby: no holder of its lock has proven these values", ServiceMarks.IsStandby),
+        { Phase: RunPhase.Failed } when !MustStop => (ServiceState.Rejected, WithChange(run.Trial.Failure), default),
+        var other => (ServiceState.Trial, failure ?? other.Phase switch
+        {
+            RunPhase.AwaitingLock => "it waits for a lock",
+            RunPhase.Starting => other.Symptom is { } symptom ? $"it is starting; {symptom}" : "it is starting",
+            RunPhase.Trial => other.Symptom ?? $"its trial ends within {Rounded(other.Length - other.Served)}",
+            _ => "",
+        }, default),
+    };
+
+    /// <summary>Names a change only if that was still in its trial.</summary>
+    private string WithChange(string failure) => HasPassed || _run!.Before is null || RunsWith(_run.Before)
+        ? failure
+        : $"{failure}; changed: {_run.Values.NamesChangedSince(_run.Before)}";
 
     private bool RunsWith(ValueSet? values) => _run?.Values.HasVariablesOf(values) == true;
-
-    private void Apply(ValueEvent input) => _state = _state.After(input);
 
     /// <summary>What the cluster has given.</summary>
     /// <param name="Values">Its last valid values.</param>
@@ -308,16 +371,24 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         (RecordDigest[]? Digests, string Reason)? Refusal = null);
 
     /// <param name="Before">The values of the previous run.</param>
-    /// <param name="TrialLeft">What was left of the trial when the last wait for a lock began.</param>
-    private sealed record Run(
-        ValueSet Values, ValueSet? Before, TimeSpan TrialEnd = default, TimeSpan TrialLeft = default,
-        CheckSeries? Checks = null, LockUse? Lock = null, bool HasSaved = false);
+    /// <param name="LeastLength">That of its trial if another instance has proven the values.</param>
+    private sealed record Run(Trial Trial, ValueSet? Before, TimeSpan LeastLength)
+    {
+        public required ValueSet Values { get; set; }
 
-    /// <param name="Count">How often the command has failed with these variables.</param>
-    /// <param name="Brief">How it has failed, for a report.</param>
-    /// <param name="Sentence">The same for the log.</param>
-    /// <param name="Changed">The names of those that differ from the saved ones.</param>
-    /// <param name="NextAttempt">The earliest time of another attempt.</param>
-    private sealed record Failure(
-        int Count, string Brief, string Sentence, ValueSet Values, string Changed, TimeSpan NextAttempt);
+        public required bool HadGoodValues { get; init; }
+
+        /// <summary>Whether the command is known to keep running with other values.</summary>
+        public required bool IsService { get; init; }
+
+        /// <summary>Whether kvctl has stopped it.</summary>
+        public bool IsStopped { get; set; }
+
+        public bool HasSaved { get; set; }
+
+        public bool IsProvenElsewhere { get; set; }
+
+        /// <summary>The earliest time of the next question to the nodes.</summary>
+        public TimeSpan AsksAt { get; set; }
+    }
 }

@@ -29,7 +29,7 @@ internal sealed class ValueSupply(
             {
                 var records = Selected(copy.Records);
                 var variables = await environment.OfAsync(records, cancellation);
-                choice.OnLoaded(new ValueSet(records, variables), file.IsProvenByCommand);
+                choice.OnLoaded(new ValueSet(records, variables), file.IsProvenByCommand, file.StartTime);
             }
             catch (KvException refusal)
             {
@@ -59,23 +59,16 @@ internal sealed class ValueSupply(
     public async Task<string?> OfferAsync(Reading reading, CancellationToken cancellation)
     {
         if (!reading.IsStale) file?.OnAccepted(reading.ClusterId);
-        var (found, wasStarting) = (Selected(reading.Records), choice.IsStarting);
+        var found = Selected(reading.Records);
         var records = choice.OnReading(reading with { Records = found });
         string? kept = null, note = null, reason = null;
         for (var place = found.Length - 1; place >= 0; place--)
         {
-            if (found[place] is not [] || choice.Wanted?.Records[place] is not [_, ..]) continue;
-            var prefix = ServiceStatus.Text(environment.Prefixes[place]);
-            if (records[place] is [])
-            {
-                if (wasStarting) warn($"no key is left under '{prefix}', so this start drops its old variables");
-                continue;
-            }
-
-            var needsFile = file is not null && found.Take(place).All(part => part is []);
-            var remedy = needsFile ? "delete the fallback file and restart" : "restart";
-            (kept, note) = (prefix, $"no key is left under '{prefix}'; if that is intended, {remedy} the service");
-            if (records[place] == choice.Saved?.Records[place]) reason = note;
+            if (found[place] is not [] || records[place] is []) continue;
+            kept = ServiceStatus.Text(environment.Prefixes[place]);
+            var remedy = file is null ? "restart" : "delete the fallback file and restart";
+            note = $"no key is left under '{kept}'; if that is intended, {remedy} the service";
+            if (file is not null && records[place] == choice.Saved?.Records[place]) reason = note;
         }
 
         try
@@ -101,13 +94,13 @@ internal sealed class ValueSupply(
     public void Publish(TimeSpan now)
     {
         choice.Advance(now);
-        if (file is null) return;
-        if (choice.TakeSave() is { } good) file.Save(good.Records);
-        else if (choice.HasProvenSaved) file.MarkProven();
-        file.RetryIfDue();
-        var reason = choice.Reason;
-        var note = reason is null ? null : $"using {file.Copy?.Describe(file.Clock.GetUtcNow())}: {reason}";
-        pin(note is null || file.Problem is null ? note ?? file.Problem : $"{note}; {file.Problem}");
+        if (choice.TakeSave() is { } good) file?.Save(good.Records, choice.StartTime);
+        else if (choice.HasProvenSaved) file?.MarkProven();
+        file?.RetryIfDue();
+        var (reason, problem) = (choice.Reason, file?.Problem);
+        var copy = file?.Copy?.Describe(file.Clock.GetUtcNow()) ?? "the previous values";
+        var note = reason is null ? null : $"using {copy}: {reason}";
+        pin(note is null || problem is null ? note ?? problem : $"{note}; {problem}");
         if (reason != _saidReason) warn(note ?? "using the cluster's values again");
         _saidReason = reason;
     }

@@ -39,7 +39,7 @@ internal sealed class WatchedReadings(CommandEnvironment environment)
             if (read?.ClusterId == copies[0].ClusterId)
             {
                 IsBehind = false;
-                return _whole = read with { IsWatched = true, MayBeRestoring = false };
+                return _whole = read with { IsWatched = true };
             }
         }
         catch (KvException failure) when (ServiceStatus.IsOutage(failure) || failure.Code == KvError.Cancelled)

@@ -1,16 +1,20 @@
-using System.CommandLine;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Services;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Turns;
 
-/// <summary>`--rolling KEY`, for `exec` and `watch`.</summary>
+/// <summary>The key of the turn, for `exec` and `watch`.</summary>
 internal static class RollingOption
 {
-    /// <param name="action">What a change causes.</param>
-    public static Option<string?> Create(string action) => Symbols.Text(
-        "--rolling", "KEY", $"{action} in one instance at a time; this key records whose turn it is");
+    /// <summary>Returns the key of --rolling, or else the derived one. Null with --no-rolling.</summary>
+    /// <exception cref="UsageException">The key cannot work.</exception>
+    public static byte[]? KeyOf(string? word, bool isOff, ServiceProcess process, IReadOnlyList<ServiceSource> sources)
+    {
+        if (isOff) return null;
+        return KeyOf(word, sources) ?? Fitting(TurnKey.Of(process.Service, sources[0].Prefix));
+    }
 
     /// <returns>Null without the option.</returns>
     /// <exception cref="UsageException">The key cannot work.</exception>
@@ -22,6 +26,10 @@ internal static class RollingOption
         return sources.Any(source => source.Contains(key))
             ? throw new UsageException("the key of --rolling is watched, so each turn would be a change: "
                 + "choose a key outside the prefix, such as {shop}/rollout beside {shop}/env/")
-            : key;
+            : Fitting(key);
     }
+
+    private static byte[] Fitting(byte[] key) => key.Length <= Limits.KeyBytes
+        ? key
+        : throw new UsageException($"the turn's key has over {Limits.KeyBytes} bytes: give --rolling a shorter one");
 }

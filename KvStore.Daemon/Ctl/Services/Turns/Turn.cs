@@ -24,9 +24,18 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>Why the token cannot take the turn, or null.</summary>
     private string? _denial;
 
+    /// <summary>Whether the nodes keep no turn for this service yet.</summary>
+    private bool _isWaived;
+
+    /// <summary>The last predecessor that is known to have ended.</summary>
+    private ulong? _ended;
+
+    /// <summary>Whether a put was acknowledged, the values were read after it, and no stop has followed yet.</summary>
+    private bool _isGranted;
+
     private TurnNeed _need;
 
-    /// <summary>The write in flight, or null.</summary>
+    /// <summary>The write in flight, or the put whose read is. Otherwise null.</summary>
     private WriteKind? _writing;
 
     /// <summary>The earliest time of the next write. Null until one is wanted.</summary>
@@ -34,9 +43,6 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
 
     /// <summary>Since when this process has waited without a change of the key. Null unless it waits.</summary>
     private TimeSpan? _waitsSince;
-
-    /// <summary>Whether a put was acknowledged, and no stop has followed it yet.</summary>
-    public bool IsGranted { get; private set; }
 
     /// <summary>When <see cref="Step"/> has a write, or null.</summary>
     public TimeSpan? Due => _writing is null ? _writeAt : null;
@@ -47,33 +53,53 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>Whether another process has the turn.</summary>
     public bool IsTaken => _seen?.Holder is not null && !IsOwn;
 
-    private bool IsOwn => _seen?.Holder is { } holder
-        && (holder.Process.Id == self.Process.Id || (holder.Precedes(self) && !_seen.IsWriterRunning));
+    /// <summary>The holder, if this process inherits its turn as soon as it has ended.</summary>
+    public TurnRecord? Predecessor => _seen?.Holder is { } holder && !IsOwn && holder.Precedes(self) ? holder : null;
+
+    private bool IsOwn => _seen?.Holder?.Process.Id is { } holder && (holder == self.Process.Id || holder == _ended);
 
     /// <summary>The watch is current, and shows this record, or none.</summary>
-    /// <param name="isWriterRunning">See <see cref="TurnRecord.IsWriterRunning"/>.</param>
-    public void OnSeen(ScanRecord? record, bool isWriterRunning = false)
+    public void OnSeen(ScanRecord? record)
     {
         if (_seen is null || _seen.Revision != record?.Revision) (_writeAt, _waitsSince) = (null, null);
-        var holder = TurnRecord.Decode(record?.Value ?? default);
-        (_seen, _denial) = (new(record?.Revision, holder, isWriterRunning), null);
+        (_seen, _denial, _isWaived) = (new(record?.Revision, TurnRecord.Decode(record?.Value ?? default)), null, false);
     }
 
     public void OnStale() => _seen = null;
 
     /// <param name="denial">Names the missing right, and the remedy.</param>
-    public void OnDenied(string denial) => (_seen, _denial) = (null, denial);
+    public void OnDenied(string denial) => (_seen, _denial, _isWaived) = (null, denial, false);
+
+    /// <summary>The cluster's feature level is too low for a derived key, so the program restarts at once.</summary>
+    public void OnWaived() => (_seen, _denial, _isWaived) = (null, null, true);
+
+    /// <summary>Says what has become of the <see cref="Predecessor"/>.</summary>
+    /// <param name="isRunning">Whether /proc shows it. That is asked only within its pid namespace.</param>
+    /// <param name="others">The reports, if they were asked for.</param>
+    public void OnPredecessor(TurnRecord writer, bool isRunning, OtherInstances? others)
+    {
+        if (writer.IsVisibleTo(self) ? !isRunning : others?.HasEnded(writer.Process) == true)
+            _ended = writer.Process.Id;
+    }
 
     /// <param name="isApplied">False also if the outcome is unknown. The watch shows a write that arrives late.</param>
-    public void OnWritten(bool isApplied, TimeSpan now) =>
-        (IsGranted, _writing, _writeAt) = (isApplied && _writing == WriteKind.Put, null, now + s_retryPause);
+    /// <returns>Whether to read the values again for <see cref="OnRead"/>. An undo may not have arrived.</returns>
+    public bool OnWritten(bool isApplied, TimeSpan now)
+    {
+        if (isApplied && _writing == WriteKind.Put) return true;
+        OnRead(isFresh: false, now);
+        return false;
+    }
+
+    public void OnRead(bool isFresh, TimeSpan now) =>
+        (_isGranted, _writing, _writeAt) = (isFresh, null, now + s_retryPause);
 
     /// <returns>Whether the program may stop now, and a strong write to send.</returns>
     public (bool MayStop, WriteOperation? Write) Step(TurnNeed need, TimeSpan now)
     {
         // Only an acknowledged put allows a stop. The watch may be stale, and another process may have the turn.
-        var mayStop = IsGranted && need == TurnNeed.Take;
-        IsGranted = false;
+        var mayStop = (_isGranted && need == TurnNeed.Take) || (_isWaived && need is TurnNeed.Take or TurnNeed.Later);
+        _isGranted = false;
         _need = mayStop ? TurnNeed.Keep : need;
         _waitsSince = _need is TurnNeed.Take or TurnNeed.Later ? _waitsSince ?? now : null;
         if (_writing is not null) return (mayStop, null);
@@ -89,7 +115,8 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>Adds to a report whether the service has the turn, or why it waits.</summary>
     public ServiceStanding Amend(ServiceStanding standing, TimeSpan now)
     {
-        if (IsOwn) return standing with { Marks = standing.Marks | ServiceMarks.HasTurn };
+        if (_isWaived) return standing.With(ServiceMarks.LacksTurns);
+        if (IsOwn) return standing.With(ServiceMarks.HasTurn);
         if (_need is not (TurnNeed.Take or TurnNeed.Later) || standing.State == ServiceState.Rejected) return standing;
         var isHopeless = _denial is not null || (_seen is not null && now >= PatienceEnd);
         return standing with
@@ -119,5 +146,5 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
 
     /// <param name="Revision">Null if the key has no record.</param>
     /// <param name="Holder">Null also if the record is no turn.</param>
-    private sealed record Sighting(WireRevision? Revision, TurnRecord? Holder, bool IsWriterRunning);
+    private sealed record Sighting(WireRevision? Revision, TurnRecord? Holder);
 }

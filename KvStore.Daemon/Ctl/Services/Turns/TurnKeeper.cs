@@ -1,6 +1,6 @@
-using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Messages;
@@ -23,10 +23,12 @@ internal sealed class TurnKeeper : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource _firstNews = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly byte[] _key;
-    private readonly IReadOnlyList<ServiceSource> _sources;
+    private readonly Wakeup _sighted = new();
+    private readonly ReportedRun _run;
+    private readonly WatcherGroup _values;
+    private readonly TurnRecord _self;
     private readonly Turn _turn;
     private readonly Action _changed;
-    private readonly SharedClient _shared;
     private readonly CtlContext _context;
     private readonly Task _following;
     private Task _writing = Task.CompletedTask;
@@ -35,26 +37,24 @@ internal sealed class TurnKeeper : IAsyncDisposable
     /// <summary>Ends the present watch, so that the next round asks for the token's rights again.</summary>
     private CancellationTokenSource? _round;
 
+    /// <summary>Why the nodes have refused the last write for good, or null.</summary>
+    private string? _refusal;
+
+    /// <summary>Whether the read after a put has succeeded. Null unless one has ended.</summary>
+    private bool? _read;
+
     private string? _saidDenial;
     private string? _saidWait;
 
+    /// <param name="values">The watches of the service's own keys.</param>
     /// <param name="changed">Is called on another thread when <see cref="Step"/> may have work.</param>
-    public TurnKeeper(byte[] key, ReportedRun run, TimeSpan trial, Action changed, CtlContext context)
+    public TurnKeeper(
+        byte[] key, ReportedRun run, WatcherGroup values, TimeSpan trial, Action changed, CtlContext context)
     {
-        var service = run.Reporter;
-        _shared = run.Client;
-        (_key, _sources, _changed, _context) = (key, service.Sources, changed, context.Until(_stop.Token));
-        _turn = new Turn(key, TurnRecord.OfThis(service.Process), trial, Random.Shared);
-        _following = Task.Run(FollowAsync);
-    }
-
-    /// <inheritdoc cref="Turn.IsGranted"/>
-    public bool IsGranted
-    {
-        get
-        {
-            lock (_gate) return _turn.IsGranted;
-        }
+        (_key, _run, _values, _changed, _context) = (key, run, values, changed, context.Until(_stop.Token));
+        _self = TurnRecord.OfThis(run.Reporter.Process);
+        _turn = new Turn(key, _self, trial, Random.Shared);
+        _following = Task.WhenAll(Task.Run(FollowAsync), Task.Run(InheritAsync));
     }
 
     /// <summary>The time until <see cref="Step"/> or <see cref="Amend"/> has news, or null.</summary>
@@ -76,6 +76,18 @@ internal sealed class TurnKeeper : IAsyncDisposable
         lock (_gate) return _turn.IsTaken;
     }
 
+    /// <returns>Whether the values were read again. The caller must take them before the next step.</returns>
+    public bool TakeRead()
+    {
+        lock (_gate)
+        {
+            if (_read is not { } isFresh) return false;
+            _turn.OnRead(isFresh, Now);
+            _read = null;
+            return isFresh;
+        }
+    }
+
     /// <returns>Whether the program may stop now.</returns>
     public bool Step(TurnNeed need)
     {
@@ -94,8 +106,9 @@ internal sealed class TurnKeeper : IAsyncDisposable
         var wait = standing.Marks.HasFlag(ServiceMarks.AwaitsTurn) ? standing.Reason : null;
         if (wait is TurnWait.Waiting) return standing;
 
-        // A large fleet would log each turn on each host.
-        if (_saidWait is null && wait != _saidDenial) _context.Warn(wait);
+        // A large fleet would log each turn on each host. The remedy is only for a halt.
+        if (_saidWait is null && wait is not null && wait != _saidDenial)
+            _context.Warn(ServicesDocument.Escaped(TurnWait.Of(wait)?.Detail ?? wait));
         _saidWait = wait;
         return standing;
     }
@@ -105,7 +118,11 @@ internal sealed class TurnKeeper : IAsyncDisposable
         await _stop.CancelAsync();
         await Task.WhenAll(_following, _writing);
         _stop.Dispose();
+        _sighted.Dispose();
     }
+
+    private static string Quoted(ReadOnlyMemory<byte> prefix) =>
+        $"'{KeyText.Display(prefix.Span).Replace("'", "'\\''", StringComparison.Ordinal)}'";
 
     /// <summary>
     /// `token update` replaces whole lists, so the command repeats the present rights. No token can read all keys and
@@ -116,11 +133,11 @@ internal sealed class TurnKeeper : IAsyncDisposable
         var mayWrite = token.Role == AccessRole.Write;
         ReadOnlyMemory<byte>[] written = mayWrite ? [.. token.Prefixes, _key] : [_key];
         var read = mayWrite ? token.ReadPrefixes
-            : token.Prefixes is [] ? _sources.Select(source => (ReadOnlyMemory<byte>)source.Prefix)
+            : token.Prefixes is [] ? _run.Reporter.Sources.Select(source => (ReadOnlyMemory<byte>)source.Prefix)
             : token.Prefixes.Concat(token.ReadPrefixes);
         return $"sudo kvctl token update {token.Name}{(mayWrite ? "" : " --role write")}"
-            + string.Concat(written.Select(prefix => $" --prefix {KeyEncoding.ForShell(prefix.Span)}"))
-            + string.Concat(read.Select(prefix => $" --read-prefix {KeyEncoding.ForShell(prefix.Span)}"));
+            + string.Concat(written.Select(prefix => $" --prefix {Quoted(prefix)}"))
+            + string.Concat(read.Select(prefix => $" --read-prefix {Quoted(prefix)}"));
     }
 
     private async Task FollowAsync()
@@ -143,7 +160,7 @@ internal sealed class TurnKeeper : IAsyncDisposable
                 // The watches of the service's own keys say why the cluster is unavailable.
             }
 
-            lock (_gate) _round = null;
+            lock (_gate) (_round, _refusal, denial) = (null, null, denial ?? _refusal);
             if (denial is null) Tell(turn => turn.OnStale());
             else Deny(denial);
             var pause = denial is null ? s_outagePause : s_denialPause;
@@ -154,54 +171,99 @@ internal sealed class TurnKeeper : IAsyncDisposable
     /// <returns>Why the token may not write the key. Otherwise it ends only by an exception.</returns>
     private async Task<string?> WatchAsync(CancellationToken round)
     {
-        var client = _client ??= await _shared.ConnectAsync(_stop.Token);
-        if (await _context.OwnTokenAsync(client) is { } token
+        var client = _client ??= await _run.Client.ConnectAsync(_stop.Token);
+        if (TurnKey.Contains(_key)) await AwaitLevelAsync(client, round);
+        else if (await _context.OwnTokenAsync(client) is { } token
             && !(token.Allows(AccessRole.Write) && token.Covers(_key, writes: true)))
             return $"the token may not write '{ServiceStatus.Text(_key)}'; run: {RemedyFor(token)}";
         await foreach (var update in client.WatchAsync(_key, new WatchOptions { IsKey = true }, round))
         {
             if (update.IsStale) Tell(turn => turn.OnStale());
-            else if (!update.Records.TryGetValue(_key, out var record)) Tell(turn => turn.OnSeen(null));
-            else Tell(turn => turn.OnSeen(record, TurnRecord.Decode(record.Value)?.IsWriterRunning() == true));
+            else Tell(turn => turn.OnSeen(update.Find(_key)));
+            _sighted.Set();
         }
 
         return null;
     }
 
+    private async Task AwaitLevelAsync(KvClient client, CancellationToken round)
+    {
+        var topology = client.KnownTopology ?? await client.FetchTopologyAsync(default, round);
+        while (topology.Level.Number < FeatureLevel.DerivedTurns)
+        {
+            Tell(turn => turn.OnWaived());
+            await Task.Delay(s_denialPause, round);
+            topology = await client.FetchTopologyAsync(default, round);
+        }
+    }
+
+    /// <summary>Looks whether an earlier process with the turn has ended, for as long as there is one.</summary>
+    private async Task InheritAsync()
+    {
+        while (!_stop.IsCancellationRequested)
+        {
+            using var sighted = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, _sighted.Next());
+            TurnRecord? writer;
+            lock (_gate) writer = _turn.Predecessor;
+            if (writer is not null)
+            {
+                var others = writer.IsVisibleTo(_self) ? null : await _run.AskOthersAsync(_stop.Token);
+                Tell(turn => turn.OnPredecessor(writer, writer.IsWriterRunning(), others));
+                _firstNews.TrySetResult();
+            }
+
+            await Task.Delay(writer is null ? Timeout.InfiniteTimeSpan : s_denialPause, sighted.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     private async Task WriteAsync(WriteOperation write)
     {
-        var isApplied = false;
+        var isApplied = await TryWriteAsync(write);
+        var reads = false;
+        Tell(turn => reads = turn.OnWritten(isApplied, Now));
+        if (!reads) return;
+        var reading = _values.ReadAgainAsync().WaitAsync(_context.Settings.Timeout + s_outagePause, _stop.Token);
+        await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Tell(_ => _read = reading.IsCompletedSuccessfully);
+    }
+
+    private async Task<bool> TryWriteAsync(WriteOperation write)
+    {
         try
         {
             await _client!.BatchAsync(new[] { write }.AsMemory(), WriteOptions.Strong, cancellation: _stop.Token);
-            isApplied = true;
+            return true;
         }
         catch (KvException failure)
         {
-            if (failure.Code == KvError.Unauthorized) EndRound();
-            if (failure.Code is not (KvError.ConditionFailed or KvError.Cancelled) && !ServiceStatus.IsOutage(failure))
-                _context.Warn($"cannot write '{ServiceStatus.Text(_key)}': {ServiceStatus.Text(failure)}");
+            if (failure.Code is KvError.ConditionFailed or KvError.Cancelled || ServiceStatus.IsOutage(failure))
+                return false;
+            lock (_gate)
+            {
+                _refusal = $"it cannot write '{ServiceStatus.Text(_key)}': {ServiceStatus.Text(failure)}";
+                _ = _round?.CancelAsync();
+            }
+
+            return false;
         }
-
-        Tell(turn => turn.OnWritten(isApplied, Now));
-    }
-
-    private void EndRound()
-    {
-        lock (_gate) _ = _round?.CancelAsync();
     }
 
     private void Deny(string denial)
     {
-        if (denial != _saidDenial) _context.Warn($"--rolling cannot apply changes, because {denial}");
+        if (denial != _saidDenial) _context.Warn($"the service cannot take its turn for a change, because {denial}");
         _saidDenial = denial;
         Tell(turn => turn.OnDenied(denial));
     }
 
     private void Tell(Action<Turn> news)
     {
-        lock (_gate) news(_turn);
-        _firstNews.TrySetResult();
+        lock (_gate)
+        {
+            news(_turn);
+            if (_turn.Predecessor is null) _firstNews.TrySetResult();
+        }
+
         _changed();
     }
 }

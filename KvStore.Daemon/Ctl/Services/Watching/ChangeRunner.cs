@@ -31,8 +31,7 @@ internal sealed class ChangeRunner(
         {
             await FollowAsync(mayRun => !mayRun && !_choice.MustRun, CancellationToken.None);
             ThrowIfEnded();
-            watch.Refresh();
-            Update();
+            Refresh();
             if (_choice.MustRun || _choice.WantsRun) await RunOnceAsync();
         }
     }
@@ -85,6 +84,7 @@ internal sealed class ChangeRunner(
         while (!cancellation.IsCancellationRequested && !watch.HasEnded)
         {
             using var due = CancellationTokenSource.CreateLinkedTokenSource(cancellation, wakeup.Next());
+            if (turn?.TakeRead() == true) Refresh();
             _choice.Advance(_clock.Elapsed);
             var mayRun = turn?.Step(_choice.TurnNeed) ?? _choice.WantsRun;
             reporter.Report(turn?.Amend(_choice.Standing()) ?? _choice.Standing());
@@ -93,6 +93,12 @@ internal sealed class ChangeRunner(
                 due.CancelAfter((int)Math.Max(0, Math.Ceiling(left.TotalMilliseconds)));
             if (await watch.AwaitUpdateAsync(due.Token)) Update();
         }
+    }
+
+    private void Refresh()
+    {
+        watch.Refresh();
+        Update();
     }
 
     private void Update() => _choice.OnRecords(watch.Copies[0].Records.Values, watch.Copies[0].IsStale, _clock.Elapsed);

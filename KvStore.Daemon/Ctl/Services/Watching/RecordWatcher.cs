@@ -34,6 +34,10 @@ internal sealed class RecordWatcher : IAsyncDisposable
     private readonly CancellationTokenSource _stop;
     private readonly Task _following;
 
+    /// <summary>Ends the present watch, so that a new one lists the records.</summary>
+    private readonly Wakeup _restart = new();
+
+    private volatile TaskCompletionSource? _listed;
     private volatile WatchUpdate? _latest;
     private long _changeCount;
     private bool _hasFirstCopy;
@@ -103,6 +107,14 @@ internal sealed class RecordWatcher : IAsyncDisposable
         return true;
     }
 
+    /// <summary>Completes when the copy is that of a quorum read that began after this call. May never do so.</summary>
+    public Task ReadAgainAsync()
+    {
+        var listed = _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _restart.Set();
+        return listed.Task;
+    }
+
     /// <param name="progress">Null if only the state of the watch has changed.</param>
     public void ShowProgress(string? progress)
     {
@@ -118,6 +130,7 @@ internal sealed class RecordWatcher : IAsyncDisposable
         await _stop.CancelAsync();
         await _following;
         _stop.Dispose();
+        _restart.Dispose();
     }
 
     /// <summary>Waits for a change, and takes its signal. Returns false if the time is up first.</summary>
@@ -146,11 +159,20 @@ internal sealed class RecordWatcher : IAsyncDisposable
         {
             while (true)
             {
+                using var round = CancellationTokenSource.CreateLinkedTokenSource(stop, _restart.Next());
+                var (listed, resumed) = (_listed, options with { After = _latest });
                 try
                 {
                     var client = await shared.ConnectAsync(stop);
-                    await foreach (var update in client.WatchAsync(prefix, options with { After = _latest }, stop))
+                    await foreach (var update in client.WatchAsync(prefix, resumed, round.Token))
+                    {
                         Take(update);
+                        if (!update.IsStale) listed?.TrySetResult();
+                    }
+                }
+                catch (OperationCanceledException) when (round.IsCancellationRequested && !stop.IsCancellationRequested)
+                {
+                    // The next round lists the records.
                 }
                 catch (KvException failure) when (_fallback is not null)
                 {

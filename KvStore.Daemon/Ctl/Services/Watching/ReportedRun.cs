@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -19,7 +20,10 @@ internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client
         await using var client = new SharedClient(context);
         var reporter = new ServiceReporter(
             client.ConnectAsync, ProgramOf(inner[0]), sources,
-            inner == words ? ServiceMarks.None : ServiceMarks.IsNested);
+            inner == words ? ServiceMarks.None : ServiceMarks.IsNested)
+        {
+            OwnsClient = false,
+        };
         context.Warn(reporter.Problem);
         try
         {
@@ -32,6 +36,21 @@ internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client
             if (context.Interrupted.IsCancellationRequested) await reporter.EndAsync(ServiceState.Stopped);
             else await reporter.EndAsync(ServiceState.Exited, ReasonOf(failure));
             throw;
+        }
+    }
+
+    /// <summary>Returns null if the nodes do not answer, or it is cancelled.</summary>
+    public async Task<OtherInstances?> AskOthersAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            var client = await Client.ConnectAsync(cancellation);
+            var reply = await client.ServicesAsync(Reporter.Sources[0].Prefix, cancellation);
+            return new OtherInstances(Reporter.Process, Reporter.Sources, reply);
+        }
+        catch (Exception failure) when (failure is KvException or OperationCanceledException)
+        {
+            return null;
         }
     }
 
@@ -50,6 +69,7 @@ internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client
     {
         CannotRunException => "cannot start the program",
         KvException { Code: KvError.InvalidRequest } => "a key is refused",
+        KvException { Code: KvError.NotFound } => "its prefixes have no keys",
         KvException { Code: var code } => $"kvctl has failed with {code.Advice()}",
         _ => "kvctl has failed",
     };

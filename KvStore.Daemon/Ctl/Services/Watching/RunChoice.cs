@@ -66,7 +66,7 @@ internal sealed class RunChoice
 
     public ServiceStanding Standing()
     {
-        if (_latest is null) return new(ServiceState.Behind, Digests: null, "it is starting");
+        if (_latest is null) return new(ServiceState.Behind, Digests: null, ServiceStanding.Starting);
         if (WantsRun) return new(ServiceState.Trial, [_latest.Digest]);
         RecordDigest[] digests = [_differs ? _tried!.Digest : _latest.Digest];
         if (IsStalled)

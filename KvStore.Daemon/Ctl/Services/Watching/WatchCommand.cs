@@ -22,7 +22,8 @@ internal sealed class WatchCommand : CtlCommand
     private readonly Option<bool> _keysOnly = Symbols.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly KeyEncoding _keyBase64 = new("PREFIX is");
     private readonly Option<TimeSpan?> _settle = RecordWatcher.SettleOption("run CMD");
-    private readonly Option<string?> _rolling = RollingOption.Create("after a change, run CMD");
+    private readonly Option<string?> _rolling = Symbols.Text(
+        "--rolling", "KEY", "after a change, run CMD in one instance at a time; this key records whose turn it is");
     private readonly Option<PastRevision?> _from =
         PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
 
@@ -90,7 +91,7 @@ internal sealed class WatchCommand : CtlCommand
                 [new RecordWatcher(prefix, options, settle, status, run.Client, context)], context.Interrupted);
             using var wakeup = new Wakeup();
             await using var turn =
-                turnKey is null ? null : new TurnKeeper(turnKey, run, TimeSpan.Zero, wakeup.Set, context);
+                turnKey is null ? null : new TurnKeeper(turnKey, run, watch, TimeSpan.Zero, wakeup.Set, context);
             await new ChangeRunner(found, watch, turn, wakeup, run.Reporter, context).RunAsync();
             return ExitCode.Done;
         });

@@ -64,6 +64,9 @@ internal sealed class WatcherGroup : IAsyncDisposable
     /// <summary>Takes the latest records, even if they have not settled.</summary>
     public void Refresh() => TakeCopies(takesChanges: true);
 
+    /// <summary>Reads all records again with a quorum. <see cref="Refresh"/> then takes none that are older.</summary>
+    public Task ReadAgainAsync() => Task.WhenAll(_watchers.Select(watcher => watcher.ReadAgainAsync()));
+
     /// <summary>Throws the error with which a watch has ended, if one has.</summary>
     public void ThrowIfFailed() => Volatile.Read(ref _failure)?.Throw();
 

@@ -76,7 +76,7 @@ internal sealed class PlanRun(KvClient client, KeyPlan plan, byte[] prefix, CtlC
         var written = IsPlan ? 0 : plan.Counts.Written;
         var result = PlanDocument.Of(plan, IsPlan) with { ChangeId = undo.IdAfter(written) };
         if (Sequel is null) output.Print(result.Json(), result.CountsText + undo.TextAfter(written));
-        else if (!output.Settings.Json) output.Print(result.CountsText);
+        else if (!output.Settings.Json) output.Print(result.CountsText + undo.TextAfter(written));
         var status = End();
         return Sequel is null ? status : await Sequel(new PlanOutcome(result, writer.Applied, undo.TextAfter(written)));
 

@@ -12,7 +12,7 @@ internal sealed class RolloutOptions
         Symbols.Number("--min", "N", "require at least this many services (default 1)", 1, ushort.MaxValue);
     private readonly Option<string[]> _names =
         Symbols.Repeated("--service", "NAME",
-            "evaluate and count only this service, named by its systemd unit or else its program");
+            "require and count only this service, named by its systemd unit or else its program");
     private readonly Option<bool> _ignoreLost =
         Symbols.Flag("--ignore-lost", "ignore services that have exited or not reported for 15 s");
 

@@ -20,18 +20,26 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
     private readonly List<Task> _watches = [];
 
-    /// <summary>
-    /// Asks the nodes until the verdict is final, or the time is up. On a terminal, it shows the progress.
-    /// </summary>
+    /// <summary>For a deploy: whether it has compared a key. A later change of its value ends the wait.</summary>
+    public Func<ReadOnlyMemory<byte>, bool>? Compares { get; init; }
+
+    /// <summary>Gets each verdict. Without it, only a terminal shows the progress.</summary>
+    public Action<ServicesDocument>? Show { get; init; }
+
+    /// <summary>Whether a compared key has changed, so that a confirmation may be one of other values.</summary>
+    public bool IsOutdated { get; private set; }
+
+    /// <summary>Asks the nodes until the verdict is final or outdated, or the time is up.</summary>
     /// <exception cref="KvException">The cluster refuses the token or a watch.</exception>
     public async Task<ServicesDocument> AwaitAsync(TimeSpan time, CtlContext context)
     {
         var began = Stopwatch.GetTimestamp();
         using var status = new ServiceStatus(context);
         var document = await AskAsync();
-        while (!document.Verdict.IsFinal && Stopwatch.GetElapsedTime(began) < time)
+        while (!document.Verdict.IsFinal && !IsOutdated && Stopwatch.GetElapsedTime(began) < time)
         {
-            if (context.Streams.ErrorIsTerminal) status.Say(document.Progress);
+            if (Show is not null) Show(document);
+            else if (context.Streams.ErrorIsTerminal) status.Say(document.Progress);
 
             // Each question makes every node send all its reports.
             await Task.Delay(Math.Clamp(document.Verdict.Services.Count / 1_000, 1, 8) * s_pause, interrupted);
@@ -83,7 +91,7 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
     /// <summary>The first update of a watch is a quorum read.</summary>
     private async Task ReadAsync(ServiceSource source)
     {
-        var options = new WatchOptions { IsKey = source.IsKey, KeysOnly = true };
+        var options = new WatchOptions { IsKey = source.IsKey, KeysOnly = Compares is null };
         var updates = client.WatchAsync(source.Prefix, options, _stop.Token).GetAsyncEnumerator(_stop.Token);
         await updates.MoveNextAsync();
         lock (_gate)
@@ -98,7 +106,14 @@ internal sealed class RolloutSurvey(KvClient client, RolloutGoal goal, bool wait
         await using (updates)
         {
             while (waits && await updates.MoveNextAsync())
+            {
+                if (updates.Current.Events.Any(ChangesComparedValue)) IsOutdated = true;
                 lock (_gate) _rollout.OnChanges(source, updates.Current.Events);
+            }
         }
     }
+
+    private bool ChangesComparedValue(WatchEvent change) => Compares?.Invoke(change.Key) == true
+        && !TurnRecord.BelongsToProgram((change.Record ?? change.Previous).GetValueOrDefault())
+        && !(change is { Previous: { } old, Record: { } next } && old.Value.Span.SequenceEqual(next.Value.Span));
 }

@@ -9,7 +9,7 @@ using KvStore.Protocol.Services;
 namespace KvStore.Daemon.Ctl.Shared.Rollouts;
 
 /// <summary>
-/// The value of the turn's key: the process that has the turn. docs/reference/rollouts.md has the format.
+/// The value of the turn's key: the process that has the turn. docs/reference/storage-format.md has the format.
 /// </summary>
 /// <param name="SentMs">When the process sent the record, by the clock of its boot.</param>
 internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
@@ -23,6 +23,9 @@ internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
     /// <inheritdoc cref="ProcessStatus.StartTicks"/>
     public long StartTicks { get; init; }
 
+    /// <summary>The pid namespace in which <see cref="Pid"/> counts, or empty.</summary>
+    public string PidNamespace { get; init; } = "";
+
     /// <summary>Describes this process. The machine id is confidential (machine-id(5)).</summary>
     public static TurnRecord OfThis(ServiceProcess process) => new(process)
     {
@@ -30,6 +33,7 @@ internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
             ? Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"kvd-turn {id}")).AsSpan(0, 16))
             : "",
         Pid = Environment.ProcessId,
+        PidNamespace = new FileInfo("/proc/self/ns/pid").LinkTarget ?? "",
         StartTicks = ProcessStatus.Own.StartTicks,
     };
 
@@ -51,6 +55,7 @@ internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
                 Machine = Text("machine"),
                 Pid = json.GetProperty("pid").GetInt32(),
                 StartTicks = Number("start_ticks"),
+                PidNamespace = json.TryGetProperty("pid_namespace", out _) ? Text("pid_namespace") : "",
             };
 
             string Text(string name) => json.GetProperty(name).GetString() ?? "";
@@ -76,6 +81,7 @@ internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
             json.WriteString("process", $"{Process.Id:x16}");
             json.WriteString("machine", Machine);
             json.WriteNumber("pid", Pid);
+            json.WriteString("pid_namespace", PidNamespace);
             json.WriteNumber("start_ticks", StartTicks);
             json.WriteString("boot", $"{Process.Boot:x16}");
             json.WriteNumber("started_ms", Process.StartedMs);
@@ -85,6 +91,9 @@ internal sealed record TurnRecord(ServiceProcess Process, long SentMs = 0)
 
         return bytes.WrittenSpan.ToArray();
     }
+
+    /// <summary>Whether the other process can look for this one in /proc.</summary>
+    public bool IsVisibleTo(TurnRecord other) => PidNamespace is not "" && PidNamespace == other.PidNamespace;
 
     /// <summary>Whether /proc shows its writer as another process that still runs.</summary>
     public bool IsWriterRunning() => Pid != Environment.ProcessId

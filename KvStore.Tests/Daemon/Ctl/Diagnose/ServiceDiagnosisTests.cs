@@ -25,13 +25,25 @@ internal sealed class ServiceDiagnosisTests
     ]);
 
     [Test]
-    public void Rejected_lost_and_unsaved_services_are_named_and_only_as_remarks() =>
+    public void Failed_services_change_the_status_and_the_others_are_remarks() =>
         ServiceDiagnosis.Of(s_mixed).Select(finding => (finding.What, finding.IsRemark)).ShouldBe(
         [
-            ("Services that have rejected their values: bad on h", true),
-            ("Services that have failed or stopped reporting: crashed on h, gone on h", true),
+            ("Services that have rejected their values: bad on h", false),
+            ("Services that have failed: crashed on h", false),
+            ("Services that have stopped reporting: gone on h", true),
             ("Services that cannot write their fallback files: full on h", true),
         ]);
+
+    [TestCase("h", "bad on h, full on h")]
+    [TestCase("h other", "bad on h, full on h, good on h and 1 more")]
+    [TestCase("other", null)]
+    public void The_last_instances_on_some_hosts_are_named(string hosts, string? names)
+    {
+        var good = s_mixed.Reports[0];
+        var process = good.Report.Process with { Host = "other.lan" };
+        var second = good with { Report = good.Report with { Process = process } };
+        ServiceCensus.NamesOf(new ServiceCensus([.. s_mixed.Reports, second]).LastOn(hosts.Split(' '))).ShouldBe(names);
+    }
 
     [TestCase("kvd_services", "trial=0 current=2 behind=0 rejected=1 stopped=1 exited=1 silent=1")]
     [TestCase("kvd_services_unsaved", "=1")]
@@ -47,7 +59,7 @@ internal sealed class ServiceDiagnosisTests
         string[] names = ["e", "d", "c", "c", new('b', 3_000), "a|x=1\n\e[2J"];
         var findings = ServiceDiagnosis.Of(new([.. names.Select(name => Report(name, ServiceState.Rejected))]));
         new MonitoringState(MonitoringState.Ok, "fine", "lag=0s").With([.. findings]).Line.ShouldBe(
-            @"KVD OK: fine. Services that have rejected their values: a/x=1\x0a\x1b[2J on h, "
+            @"KVD WARNING: fine. Services that have rejected their values: a/x=1\x0a\x1b[2J on h, "
             + $"{new string('b', 40)}... on h, c on h and 2 more. See 'kvctl services' | lag=0s\n");
     }
 

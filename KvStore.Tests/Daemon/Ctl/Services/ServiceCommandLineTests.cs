@@ -28,7 +28,7 @@ public sealed class ServiceCommandLineTests
     [TestCase("exec --env a/ --fallback f --consistency strong -- true", 2, "remove --consistency strong")]
     [TestCase("exec --env a/ --rolling k -- true", 2, "--rolling works only with --restart-on-change")]
     [TestCase("exec --env a/ --check true -- true", 2, "--check works only with --restart-on-change")]
-    [TestCase("exec --env a/ --restart-on-change --check  -- true", 2, "--check needs a shell command")]
+    [TestCase("exec --env a/ --restart-on-change --check  -- true", 2, "--check needs a URL")]
     [TestCase("exec --env a/ --env b/ --restart-on-change --rolling b/k -- true", 2, "the key of --rolling is watched")]
     [TestCase("exec --env a/ --restart-on-change --rolling  -- true", 2, "--rolling needs a key")]
     [TestCase("exec --env a/ --restart-on-change --rolling a --wait 0 -- true", 8, "unreachable")]

@@ -2,6 +2,7 @@ using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
+using KvStore.Tests.Protocol.Services;
 using NUnit.Framework;
 using Shouldly;
 
@@ -33,9 +34,15 @@ internal sealed class TurnTests
     [TestCase("alive Take Release", "")]
     [TestCase("namesake Take Release", "")]
     [TestCase("clone Take Release", "")]
+    [TestCase("container Take Release", "", Description = "/proc does not show it, but it reports")]
+    [TestCase("container silent Release", "Delete")]
+    [TestCase("free Take unread own Take", "Put, Put")]
+    [TestCase("waived Later", "stop")]
+    [TestCase("waived other Take", "")]
     public void Inputs_lead_to_work(string inputs, string expected) => Play(inputs).Work.ShouldBe(expected);
 
     [TestCase("own Keep", "Trial HasTurn: ")]
+    [TestCase("waived Keep", "Trial LacksTurns: ")]
     [TestCase("other Keep", "Trial None: ")]
     [TestCase("denied Release", "Trial None: ")]
     [TestCase("other Take",
@@ -59,15 +66,34 @@ internal sealed class TurnTests
         {
             if (int.TryParse(input, out var seconds)) now += TimeSpan.FromSeconds(seconds);
             else if (Enum.TryParse<TurnNeed>(input, out var need)) Step(need);
-            else if (input is "ok" or "lost") turn.OnWritten(input == "ok", now);
+            else if (input is "ok" or "lost" or "unread") Answer(input);
+            else if (input == "waived") turn.OnWaived();
+            else if (input == "silent") Look(isRunning: false, ageMs: 20_000);
             else if (input == "stale") turn.OnStale();
             else if (input == "denied") turn.OnDenied("no right");
             else if (ValueOf(input) is not { } value) turn.OnSeen(null);
-            else turn.OnSeen(new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null), input == "alive");
+            else See(value, isRunning: input == "alive");
         }
 
         var report = turn.Amend(new(ServiceState.Trial, Digests: null), now);
         return (string.Join(", ", work), $"{report.State} {report.Marks}: {report.Reason}");
+
+        void Answer(string input)
+        {
+            if (turn.OnWritten(input != "lost", now)) turn.OnRead(input == "ok", now);
+        }
+
+        void See(byte[] value, bool isRunning)
+        {
+            turn.OnSeen(new("k"u8.ToArray(), value, new(1, ++index, 0, 1), null));
+            Look(isRunning, ageMs: 0);
+        }
+
+        void Look(bool isRunning, int ageMs)
+        {
+            var reports = Reports.Reply(Reports.Of(2, "a/")).Shifted(-ageMs);
+            if (turn.Predecessor is { } writer) turn.OnPredecessor(writer, isRunning, new(s_self, [], reports));
+        }
 
         void Step(TurnNeed need)
         {
@@ -82,7 +108,7 @@ internal sealed class TurnTests
     }
 
     private static TurnRecord RecordOf(ServiceProcess process, long sentMs, string machine = "machine") =>
-        new(process, sentMs) { Machine = machine };
+        new(process, sentMs) { Machine = machine, PidNamespace = "pid:[1]" };
 
     private static byte[]? ValueOf(string input) => input switch
     {
@@ -90,6 +116,7 @@ internal sealed class TurnTests
         "data" => """{"host": 3}"""u8.ToArray(),
         "own" => RecordOf(s_self, 9_000).Encode(),
         "restarted" or "alive" => RecordOf(s_self with { Id = 2 }, 4_000).Encode(),
+        "container" => (RecordOf(s_self with { Id = 2 }, 4_000) with { PidNamespace = "pid:[2]" }).Encode(),
         "upgraded" => RecordOf(s_self with { Id = 2, Program = "shop-1.0" }, 4_000).Encode(),
         "namesake" => RecordOf(s_self with { Id = 2 }, 6_000).Encode(),
         "rebooted" => RecordOf(s_self with { Id = 2, Boot = 6 }, 90_000).Encode(),

@@ -1,5 +1,8 @@
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Exec;
+using KvStore.Daemon.Ctl.Services.Turns;
+using KvStore.Protocol.Services;
+using KvStore.Tests.Protocol.Services;
 using NUnit.Framework;
 using Shouldly;
 
@@ -7,6 +10,8 @@ namespace KvStore.Tests.Daemon.Ctl.Services;
 
 internal sealed class ValueChoiceTests
 {
+    private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(10);
+
     /// <summary>
     /// A letter is a version from the cluster, which is stale with a ?. A ! marks a start with the copy, and a + a copy
     /// that the same command line has proven.
@@ -29,8 +34,12 @@ internal sealed class ValueChoiceTests
     [TestCase("a", "b start c crash start", "run b, run c")]
     [TestCase("a", "b start c pass pass", "run b, save b")]
     [TestCase("a", "none start b pass", "run a!")]
-    [TestCase("a", "b start pass crash", "run b, save b, exit")]
-    [TestCase("a", "b? start pass crash", "run b, exit")]
+    [TestCase("a", "b start pass crash start", "run b, save b, save a, run a!")]
+    [TestCase("a", "b start pass minute crash", "run b, save b, exit")]
+    [TestCase("a", "b start pass a start pass crash", "run b, save b, run a, save a, exit")]
+    [TestCase("a", "b start pass crash pause start pass crash pause start",
+        "run b, save b, save a, run b, save b, save a, run a!")]
+    [TestCase("a", "b? start pass crash start", "run b, run a!")]
     [TestCase("a", "b? start killed start", "run b, run a!")]
     [TestCase("a", "b start done", "run b, exit")]
     [TestCase("a", "b start terminated", "run b, exit")]
@@ -38,13 +47,15 @@ internal sealed class ValueChoiceTests
     [TestCase("a+", "b start terminated start", "run b, run a!")]
     [TestCase("a+", "b start signalled", "run b, exit")]
     [TestCase("a+", "a start done", "run a, exit")]
-    [TestCase("a+", "b start pass done", "run b, save b, exit")]
+    [TestCase("a", "b start pass done", "run b, save b, exit")]
+    [TestCase("a+", "b start pass done start", "run b, save b, save a, run a!")]
+    [TestCase("a+", "b start pass minute done", "run b, save b, exit")]
     [TestCase(null, "a start pass b start done start", "run a, save a, run b, run a!")]
     [TestCase(null, "a start b start done", "run a, run b, exit")]
     [TestCase("a", "b start wait pass pass", "run b")]
     [TestCase("a", "b start wait pass lock crash start", "run b, run a!")]
     [TestCase("a", "b start wait pass lock pass", "run b, save b")]
-    [TestCase("a", "b start pass wait crash", "run b, save b, exit")]
+    [TestCase("a", "b start pass wait minute crash", "run b, save b, exit")]
     [TestCase("a", "b none start", "run b")]
     [TestCase("a", "none start crash", "run a!, exit")]
     [TestCase("a", "none start pass b start", "run a!, run b")]
@@ -58,80 +69,126 @@ internal sealed class ValueChoiceTests
         {
             if (input == "start") work.Add($"run {Start(choice)}{(choice.Reason is null ? "" : "!")}");
             else if (input == "pass") choice.Advance(TimeSpan.Zero);
-            else if (input == "pause") choice.Advance(TimeSpan.MaxValue);
+            else if (input == "pause") choice.Advance(s_pause);
+            else if (input == "minute") choice.Advance(TimeSpan.FromMinutes(1));
             else if (input is "wait" or "lock") choice.OnLock(new("k", input == "wait"), TimeSpan.Zero);
             else if (input == "reject") Reject(choice);
             else if (input == "none") choice.OnNoValues("outage");
             else if (ExitOf(input) is not { } exit) Offer(choice, ValuesOf(input));
-            else if (!choice.OnExit(exit, TimeSpan.Zero)) work.Add("exit");
+            else if (choice.OnExit(exit, TimeSpan.Zero) is not null) work.Add("exit");
             if (choice.TakeSave() is { } good) work.Add($"save {good.Variables[0].Value}");
         }
 
         string.Join(", ", work).ShouldBe(expected);
     }
 
-    /// <summary>A number lets so many seconds pass. "ok" and "bad" end the check that runs.</summary>
-    [TestCase("a", "b start 0 ok", "run b, check, save b, Current")]
-    [TestCase("a", "b start 0 bad 1 bad 1 ok 9", "run b, check, check, check, save b, Current")]
-    [TestCase("a", "b start 0 bad 0", "run b, check, Trial")]
-    [TestCase("a", "b start 0 9", "run b, check, Trial")]
-    [TestCase("a", "b start 0 bad 1 bad 1 bad start", "run b, check, check, check, stop, run a, Trial")]
-    [TestCase("a", "b start 0 crash start ok", "run b, check, run a, Trial")]
-    [TestCase(null, "a start 0 bad 1 bad 1 bad 4", "run a, check, check, check, Rejected")]
-    [TestCase(null, "a start 0 bad 1 bad 1 bad 5 ok", "run a, check, check, check, check, save a, Current")]
-    [TestCase("a", "a start 0 bad 1 bad 1 bad 5 bad", "run a, check, check, check, check, Rejected")]
-    [TestCase("a", "none start 0 bad 1 bad 1 bad 5", "run a, check, check, check, check, Behind")]
+    /// <summary>
+    /// "12ok" and "12bad" are so many seconds in which each check succeeds, or fails. The copy's start took 5 s.
+    /// </summary>
+    [TestCase(null, "a start 10ok", "run a, Trial")]
+    [TestCase(null, "a start 11ok", "run a, save a at 11, Current")]
+    [TestCase(null, "a start 90bad 11ok", "run a, save a at 101, Current")]
+    [TestCase(null, "a start 299bad", "run a, Trial")]
+    [TestCase(null, "a start 300bad", "run a, Rejected")]
+    [TestCase(null, "a start 999bad 20ok", "run a, save a at 1011, Current")]
+    [TestCase("a", "a start 99bad", "run a, Rejected")]
+    [TestCase("a", "none start 99bad", "run a, Behind")]
+    [TestCase("a", "b start 14bad 31ok", "run b, save b at 45, Current")]
+    [TestCase("a", "b start 15bad start 99ok", "run b, stop at 15, run a, Rejected")]
+    [TestCase("a", "b start 3ok 9bad 19ok", "run b, save b at 31, Current")]
+    [TestCase("a", "b start 3ok 10bad", "run b, stop at 13, Rejected")]
+    [TestCase("a", "b start 29ok 5bad 1ok", "run b, save b at 35, Current")]
+    [TestCase("a", "b start 31ok 5bad", "run b, save b at 31, Trial")]
+    [TestCase("a", "b start 31ok 600bad", "run b, save b at 31, Rejected")]
+    [TestCase("a", "b start 31ok 600bad 5ok", "run b, save b at 31, Current")]
+    [TestCase("a", "b start 46ok crash 10ok start 55ok", "run b, save b at 31, save a at 46, run b, Trial")]
     public void Checks_decide_a_trial(string? saved, string inputs, string expected)
     {
-        var choice = new ValueChoice(TimeSpan.Zero, new Random(1)) { HasCheck = true };
-        if (saved is not null) choice.OnLoaded(ValuesOf(saved));
+        var choice = new ValueChoice(TimeSpan.FromSeconds(10), new Random(1)) { HasCheck = true };
+        if (saved is not null) choice.OnLoaded(ValuesOf(saved), startTime: TimeSpan.FromSeconds(5));
         var (work, now) = (new List<string>(), TimeSpan.Zero);
         foreach (var input in inputs.Split(' '))
         {
-            if (int.TryParse(input, out var seconds)) choice.Advance(now += TimeSpan.FromSeconds(seconds));
-            else if (input == "start") work.Add($"run {Start(choice)}");
-            else if (input is "ok" or "bad") choice.OnCheck(input == "ok" ? null : "the check timed out", now);
+            if (input == "start") work.Add($"run {choice.Start().Variables[0].Value}");
+            if (input == "start") choice.OnRunning(now);
             else if (input == "none") choice.OnNoValues("outage");
-            else if (input == "crash") choice.OnExit(new ChildExit(3), now).ShouldBeTrue();
-            else Offer(choice, ValuesOf(input) with { IsWatched = true });
-            if (choice.TakeCheck(now) is not null) work.Add("check");
-            if (choice.TakeSave() is { } good) work.Add($"save {good.Variables[0].Value}");
-            if (!choice.MustStop) continue;
-            work.Add("stop");
-            choice.OnStopping();
-            choice.OnExit(new ChildExit(0), now).ShouldBeTrue();
+            else if (input == "crash") choice.OnExit(new ChildExit(3), now).ShouldBeNull();
+            else if (!char.IsAsciiDigit(input[0])) Offer(choice, ValuesOf(input) with { IsWatched = true });
+            else for (var left = int.Parse(input.TrimEnd("okbad").ToString()); left > 0; left--) Tick(input[^1] == 'k');
+            Save();
         }
 
-        string.Join(", ", work.Append($"{choice.Standing(now).State}")).ShouldBe(expected);
+        string.Join(", ", work.Append($"{choice.Standing().State}")).ShouldBe(expected);
+
+        void Tick(bool succeeds)
+        {
+            now += TimeSpan.FromSeconds(1);
+            if (choice.TakeCheck(now) is not null) choice.OnCheck(succeeds ? null : "the check timed out", now);
+            choice.Advance(now);
+            Save();
+            if (choice.TakeStop(mayRestart: false, "") is null) return;
+            work.Add($"stop at {now.TotalSeconds}");
+            choice.OnExit(new ChildExit(0), now).ShouldBeNull();
+        }
+
+        void Save()
+        {
+            if (choice.TakeSave() is { } good) work.Add($"save {good.Variables[0].Value} at {now.TotalSeconds}");
+        }
     }
 
     [Test]
-    public void The_clock_of_a_trial_stops_while_the_command_waits_for_a_lock()
+    public void A_standby_saves_what_a_holder_has_proven_and_has_its_own_trial_with_the_lock()
     {
         var choice = new ValueChoice(TimeSpan.FromMinutes(1), new Random(1));
-        Offer(choice, ValuesOf("a") with { IsWatched = true });
+        var holder = Reports.Of(2, "a/");
+        Offer(choice, ValuesOf("a") with { IsWatched = true, Digests = [holder.Sources[0].Digest] });
         _ = Start(choice);
-        At(4, waits: false).ShouldBe("Trial None: its trial ends within 60 s");
-        At(10, waits: true).ShouldBe("Trial None: it waits for a lock");
-        At(70, waits: true).ShouldBe("Current IsStandby: standby: it waits for the lock k");
-        At(500, waits: false).ShouldBe("Trial None: its trial ends within 50 s");
-        choice.TakeSave().ShouldBeNull();
-        At(550, waits: false).ShouldBe("Current None: it holds the lock k");
-        choice.TakeSave().ShouldNotBeNull();
+        At(4, waits: false).ShouldBe("Trial: its trial ends within 60 s");
+        At(10, waits: true).ShouldBe("Trial: it waits for a lock");
+        At(70, waits: true).ShouldBe("Trial: standby: no holder of its lock has proven these values");
+        Hear(holder with { State = ServiceState.Trial }).ShouldBeNull();
+        _ = At(75, waits: true);
+        Hear(holder).ShouldNotBeNull();
+        At(80, waits: true).ShouldBe("Current: standby: it waits for the lock k");
+        At(500, waits: false).ShouldBe("Trial: its trial ends within 60 s");
+        At(560, waits: false).ShouldBe("Current: it holds the lock k");
 
         string At(int seconds, bool waits)
         {
             var now = TimeSpan.FromSeconds(seconds);
             choice.OnLock(new("k", waits), now);
             choice.Advance(now);
-            var standing = choice.Standing(now);
-            return $"{standing.State} {standing.Marks}: {standing.Reason}";
+            return $"{choice.Standing().State}: {choice.Standing().Reason}";
         }
+
+        ValueSet? Hear(ServiceReport report)
+        {
+            choice.TakeQuestion().ShouldBeTrue();
+            choice.OnOthers(new OtherInstances(Reports.Of(1).Process, [Reports.Source("a/")], Reports.Reply(report)));
+            return choice.TakeSave();
+        }
+    }
+
+    [Test]
+    public void A_crash_with_the_previous_values_too_does_not_blame_the_change()
+    {
+        var choice = new ValueChoice(TimeSpan.Zero, new Random(1));
+        choice.OnLoaded(ValuesOf("a"));
+        Offer(choice, ValuesOf("b"));
+        for (var run = 0; run < 3; run++)
+        {
+            _ = Start(choice);
+            choice.OnExit(new ChildExit(3), TimeSpan.Zero).ShouldBeNull();
+        }
+
+        choice.Standing().Reason.ShouldBe("exited with 3, also with the previous values");
+        choice.Standing().Marks.HasFlag(ServiceMarks.HasCopyFailed).ShouldBeTrue();
     }
 
     private static string Start(ValueChoice choice)
     {
-        if (choice.IsPausing) choice.Advance(TimeSpan.MaxValue);
+        if (choice.IsPausing) choice.Advance(s_pause);
         var values = choice.Start();
         choice.OnRunning(TimeSpan.Zero);
         return values.Variables[0].Value;
@@ -141,9 +198,9 @@ internal sealed class ValueChoiceTests
     {
         for (var attempt = 0; attempt < 2; attempt++)
         {
-            if (attempt > 0) choice.Advance(TimeSpan.MaxValue);
+            if (attempt > 0) choice.Advance(s_pause);
             _ = Start(choice);
-            choice.OnExit(new ChildExit(3), TimeSpan.Zero).ShouldBeTrue();
+            choice.OnExit(new ChildExit(3), TimeSpan.Zero).ShouldBeNull();
         }
     }
 

@@ -24,5 +24,11 @@ internal sealed class FleetModelTests
         (seed, count) => new RollingRun(new FleetWorld((int)seed, what => count(what, 1))).Run(),
         "turns of exec", "turns of a watch", "lost replies", "restored turns", "lost hosts", "overruled halts", "undos",
         "undos without a fault", "values that kill their host", "stops for a check", "unhealthy programs that run on",
-        "second attempts");
+        "second attempts", "checks that flap");
+
+    [Test]
+    public void A_good_change_is_confirmed_and_all_instances_recover_from_a_bad_one() => _ = SeededRuns.Check(
+        nameof(FleetModelTests), defaultSeeds: 1_000,
+        (seed, count) => new DeployRun(new FleetWorld((int)seed, what => count(what, 1))).Run(),
+        [.. Enum.GetNames<DeployEvent>(), .. Enum.GetNames<Symptom>(), "containers with one host name"]);
 }

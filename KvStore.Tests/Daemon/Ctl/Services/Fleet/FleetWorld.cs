@@ -25,6 +25,12 @@ internal sealed class FleetWorld(int seed, Action<string> count)
     /// <summary>Is told of each program that kvctl stops for a change, and of the value that it gets next.</summary>
     public Action<ModelUnit, string>? OnStopForChange { get; set; }
 
+    /// <summary>All processes of kvctl, by their ids.</summary>
+    public Dictionary<ulong, ModelKvctl> Processes { get; } = [];
+
+    /// <summary>Until then, a database is down, and all checks fail.</summary>
+    public TimeSpan ChecksFailUntil { get; set; }
+
     public Random Random { get; } = new(seed);
 
     public TimeSpan Now { get; private set; }

@@ -17,30 +17,34 @@ internal sealed class ModelExec : ModelKvctl
     /// <summary>The failures with the value that the watch shows.</summary>
     private (int Count, TimeSpan At) _failures;
 
+    private (string, int) _shown;
     private WireRevision _revision;
     private ValueSet? _running;
 
     /// <summary>The check that runs: when it ends, and whether it succeeds.</summary>
     private (TimeSpan End, bool Succeeds)? _check;
 
-    /// <summary>How many checks of this run have failed, and whether one has succeeded.</summary>
-    private (int Failures, bool HasSucceeded) _checks;
+    /// <summary>The failed checks in a row, and the times of this run's first and last success.</summary>
+    private (int Failures, TimeSpan? First, TimeSpan? Last) _checks;
+
+    private bool _hasPassed;
+    private bool _isStoppedForCheck;
 
     public ModelExec(FleetWorld world, ModelUnit unit, ServiceProcess process) : base(world, unit, process)
     {
-        _choice = new ValueChoice(unit.Trial, world.Random) { HasCheck = unit.IsRolling };
+        _choice = new ValueChoice(unit.Trial, world.Random) { HasCheck = unit.IsRolling, TakesTurns = unit.IsRolling };
         if (unit.Saved is not { } saved) return;
-        _choice.OnLoaded(new ValueSet(saved.Records, saved.Variables), isProven: true);
+        _choice.OnLoaded(new ValueSet(saved.Records, saved.Variables), isProven: true, unit.SavedStartTime);
         _passed = ValueOf(saved);
         if (unit is { IsCut: true, IsRolling: true } && world.Pick(false, true)) ReadStale(saved.Records[0][0]);
     }
 
     public override string? Proven =>
-        Program is { IsTerminated: false, Exit: null } program && HasPassed(program) ? program.Value : null;
+        _hasPassed && Program is { IsTerminated: false, Exit: null } program ? program.Value : null;
 
-    /// <summary>Whether a crash now would be the first failure of values that differ from the copy.</summary>
-    public bool HasAttemptToSpare => _failures.Count == 0 && Program is { IsWell: true } program && !HasPassed(program)
-        && RunsLatest() && Unit.Saved?.HasVariablesOf(_running) == false;
+    /// <summary>Whether a crash now would be the first failure of values that differ from the good ones.</summary>
+    public bool HasAttemptToSpare => _failures.Count == 0 && Program is { IsWell: true } && !_hasPassed
+        && RunsLatest() && _choice.Saved?.HasVariablesOf(_running) == false;
 
     public override void Interrupt()
     {
@@ -52,7 +56,8 @@ internal sealed class ModelExec : ModelKvctl
     protected override void OnWatch(bool isStale)
     {
         if (Seen is not { } record) return;
-        if (FailedWith is null) _failures = default;
+        if (!_shown.Equals((record.ValueText, Local.Version))) _failures = default;
+        _shown = (record.ValueText, Local.Version);
 
         // A rewrite gives a rejected value another attempt.
         _failures.Count = Math.Min(_failures.Count, record.Revision == _revision ? 2 : 1);
@@ -72,103 +77,124 @@ internal sealed class ModelExec : ModelKvctl
         if (Program?.Exit is { } exit && !ContinuesAfter(exit)) return;
         if (Program is { IsTerminated: true })
         {
-            Report(_choice.Standing(World.Now));
+            Report(_choice.Standing());
             return;
         }
 
-        _choice.Advance(World.Now);
         Check();
-        if (Proven is { } proven) OnProven(proven);
-        if (Unit.HasFallback && _choice.TakeSave() is { } good) Unit.Saved = good;
+        _choice.Advance(World.Now);
+        if (_choice.TakeQuestion())
+            _choice.OnOthers(Unit.IsCut ? null : new(Process, [FleetWorld.Source], World.Reports()));
+        if (Program is not null && _choice.HasPassed) OnPassed(Program);
+        if (_choice.TakeSave() is { } good && Unit.HasFallback)
+            (Unit.Saved, Unit.SavedStartTime) = (good, _choice.StartTime);
         if (_choice.Wanted is not { } wanted) return;
         if (Program is null && !_choice.IsPausing) Start();
-        var mayRestart = Turn?.Step(_choice.TurnNeed) ?? _choice.WantsRestart;
-        if (mayRestart || (_choice.MustStop && _checks.Failures < 3))
-            World.OnStopForChange?.Invoke(Unit, ValueOf(wanted));
-        if (mayRestart || _choice.MustStop) Stop();
-        Report(_choice.Standing(World.Now));
+        var wantsRestart = _choice.WantsRestart;
+        if (_choice.TakeStop(Turn?.Step(_choice.TurnNeed) ?? true, "") is not null) Stop(wantsRestart, ValueOf(wanted));
+        Report(_choice.Standing());
+        if (State == ServiceState.Current) _checks.Failures.ShouldBe(0, "it is current, but its last check has failed");
     }
 
     private static string ValueOf(ValueSet values) => values.Variables[0].Value;
 
-    private bool HasPassed(ModelProgram program) =>
-        World.Now - program.Began >= Unit.Trial && (!Unit.IsRolling || _checks.HasSucceeded);
-
     private bool RunsLatest() =>
         _running!.Variables.SequenceEqual([("V", Seen?.ValueText ?? ""), ("L", $"{Local.Version}")]);
 
-    /// <summary>A check of a healthy program may fail twice.</summary>
+    /// <summary>A check of a program that serves may fail twice in a row.</summary>
     private void Check()
     {
         if (_check is var (end, succeeds) && World.Now >= end)
         {
-            (_check, _checks) = (null, (_checks.Failures + (succeeds ? 0 : 1), succeeds));
+            _check = null;
+            _checks = succeeds ? (0, _checks.First ?? World.Now, World.Now)
+                : (_checks.Failures + 1, _checks.First, _checks.Last);
             _choice.OnCheck(succeeds ? null : "the check exited with 22", World.Now);
-            _choice.Advance(World.Now);
-            if (_checks.Failures == 3)
-                World.Count(_choice.MustStop ? "stops for a check" : "unhealthy programs that run on");
-            if (_choice.MustStop)
-                (Unit.Saved?.HasVariablesOf(_running)).ShouldBe(false, "a check has stopped the only values");
+            if (_checks.Failures > 0 && _choice.Standing().State == ServiceState.Rejected && RunsLatest())
+                World.Count("unhealthy programs that run on");
         }
 
         if (_choice.TakeCheck(World.Now) is null) return;
-        (_check is null && !_checks.HasSucceeded).ShouldBeTrue("checks overlap, or go on after a success");
-        var isFlaky = _checks.Failures < 2 && World.Every(seconds: 3);
-        _check = (World.Now + (Program!.IsWell ? default : World.Seconds(0, 5)), Program.IsWell && !isFlaky);
+        _check.ShouldBeNull("checks overlap");
+        var flaps = _checks is { First: not null, Failures: < 2 } && World.Every(seconds: 3);
+        var serves = Program!.Serves && World.Now >= World.ChecksFailUntil;
+        if (flaps && serves) World.Count("checks that flap");
+        _check = (World.Now + (Program.Serves ? default : World.Seconds(0, 5)), serves && !flaps);
     }
 
-    private void OnProven(string value)
+    private void OnPassed(ModelProgram program)
     {
-        _passed = value;
-        if (RunsLatest()) (FailedWith, _failures) = (null, default);
+        if (!_hasPassed)
+        {
+            var served = Unit.IsRolling ? _checks.Last - _checks.First : World.Now - program.Began;
+            (served >= Unit.Trial).ShouldBeTrue("a trial lasts from a success to a success");
+        }
+
+        (_hasPassed, _passed) = (true, program.Value);
+        if (RunsLatest()) FailedWith = null;
     }
 
     private void Start()
     {
-        var defers = _running is null && Unit.Saved is not null && Turn?.IsTaken() == true;
+        var defers = _choice.MayDefer && Turn?.IsTaken() == true;
         (_running, _check, _checks) = (_choice.Start(defers), null, default);
+        _hasPassed = _isStoppedForCheck = false;
         if (defers) World.Count("starts during another's turn");
-        if (defers) Unit.Saved!.HasVariablesOf(_running).ShouldBeTrue("it starts with its copy");
+        if (defers) _choice.Saved!.HasVariablesOf(_running).ShouldBeTrue("it starts with its copy");
         var value = ValueOf(_running);
         _choice.OnRunning(World.Now);
         World.Tell($"{Unit} starts with {value}");
+        Unit.Starts.Add(value);
         Program = new ModelProgram(World, Unit.Traits, value, Unit.Trial, isJob: false);
         if (_failures.Count == 0 || !RunsLatest()) return;
         World.Count("second attempts");
-        _failures.Count.ShouldBe(1, "a second failure rejects the values");
+        _failures.Count.ShouldBe(1, "a second crash, or a failed check, rejects the values");
         (World.Now - _failures.At).ShouldBeGreaterThanOrEqualTo(TimeSpan.FromSeconds(3), "the pause");
     }
 
-    private void Stop()
+    private void Stop(bool isForChange, string next)
     {
-        _choice.OnStopping();
+        _isStoppedForCheck = !isForChange;
+        if (isForChange)
+        {
+            if (Turn is not null) next.ShouldBe(World.Latest.ValueText, "it stops for values that are gone");
+            World.OnStopForChange?.Invoke(Unit, next);
+        }
+        else
+        {
+            World.Count("stops for a check");
+            (_checks.Failures >= 3 && !_hasPassed).ShouldBeTrue("a check has stopped a program that works");
+            (_choice.Saved?.HasVariablesOf(_running)).ShouldBe(false, "a check has stopped the only values");
+        }
+
         Turn?.Step(_choice.TurnNeed);
         Program!.Terminate();
     }
 
     private bool ContinuesAfter(ChildExit exit)
     {
-        var program = Program!;
+        var (program, copy) = (Program!, _choice.Saved);
         Program = null;
-        if (program.IsTerminated && !_choice.MustStop) return true;
+        var ending = _choice.OnExit(exit, World.Now);
+        if (program.IsTerminated && !_isStoppedForCheck) return ending is null;
         World.Tell($"{Unit}: the program {exit}");
-        var isInTrial = World.Now - program.Began <= Unit.Trial || !HasPassed(program);
-        var isChanged = (_passed ?? program.Value) != program.Value;
-        var isFailure = !exit.IsSuccess || program.IsTerminated || (isInTrial && isChanged);
-        var failsLatest = isFailure && isInTrial && RunsLatest();
-        if (failsLatest) (FailedWith, _failures) = (Seen, (_failures.Count + 1, World.Now));
-        var continues = _choice.OnExit(exit, World.Now);
-        if (failsLatest && Unit.Saved is { } copy && ValueOf(copy) != program.Value)
+
+        // DeployRun checks which crashes after a trial lead back to the previous values.
+        var isTried = !_hasPassed || ending is null;
+        var isChanged = (_passed ?? program.Value) != program.Value || (_hasPassed && isTried);
+        var isFailure = !exit.IsSuccess || program.IsTerminated || (isTried && isChanged);
+        var failsLatest = isFailure && isTried && RunsLatest();
+        if (failsLatest) (FailedWith, _failures) = (Seen, (_isStoppedForCheck ? 2 : _failures.Count + 1, World.Now));
+        if (failsLatest && copy is not null && ValueOf(copy) != program.Value)
         {
             World.Count("returns to the copy");
-            (continues && !_choice.IsPausing && copy.HasVariablesOf(_choice.Wanted))
+            (ending is null && !_choice.IsPausing && copy.HasVariablesOf(_choice.Wanted))
                 .ShouldBeTrue("it returns to its copy at once");
         }
 
-        if (continues) return true;
-        var isReported = _choice.IsFailure(exit);
-        if (isReported) Report(_choice.Standing(World.Now));
-        End(exit.Code, isReported ? ServiceState.Exited : ServiceState.Stopped, isFailure);
+        if (ending is null) return true;
+        Report(_choice.Standing());
+        End(exit.Code, ending.State!.Value, isFailure);
         return false;
     }
 }

@@ -32,7 +32,7 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
     /// <summary>The record with which its program has failed in a trial, and not passed one since.</summary>
     protected ScanRecord? FailedWith { get; set; }
 
-    /// <summary>Null without --rolling.</summary>
+    /// <summary>Null unless it takes turns.</summary>
     protected ModelTurn? Turn { get; } = unit.IsRolling ? new ModelTurn(world, unit, process) : null;
 
     /// <summary>The state of the second prefix, as its watch shows it.</summary>
@@ -40,18 +40,21 @@ internal abstract class ModelKvctl(FleetWorld world, ModelUnit unit, ServiceProc
 
     protected ScanRecord? Seen => _seen;
 
+    protected ServiceProcess Process => _composer.Process;
+
     protected FleetWorld World => world;
 
     protected ModelUnit Unit => unit;
 
     public void Step()
     {
-        // A watch may lag.
+        // A watch may lag, but not after the read that follows a put of the turn.
+        var hasRead = Turn?.TakeRead() == true;
         var shown = unit.IsCut
             ? _shown with { IsStale = world.Now >= unit.CutNoticedAt }
             : (false, unit.Local, unit.IsEmptied);
         var hasNews = shown != _shown || (!unit.IsCut && _seen?.Revision != world.Latest.Revision);
-        if (hasNews && (_seen is null || !world.Every(seconds: 1)))
+        if (hasNews && (_seen is null || hasRead || !world.Every(seconds: 1)))
         {
             if (!unit.IsCut) _seen = world.Latest;
             var isSame = FailedWith is { } failed && failed.ValueText == _seen?.ValueText

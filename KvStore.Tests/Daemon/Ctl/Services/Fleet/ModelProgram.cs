@@ -7,7 +7,7 @@ internal enum Symptom
 {
     CrashesAtOnce,
 
-    /// <summary>It crashes just before its trial ends.</summary>
+    /// <summary>It serves for <see cref="ProgramTraits.Lifetime"/>, or else until just before its trial ends.</summary>
     CrashesLate,
 
     ExitsWithZero,
@@ -20,7 +20,13 @@ internal enum Symptom
 /// <param name="IsWrapped">
 /// Whether a script pipes it into `tee`, which hides its status, and ends a moment later.
 /// </param>
-internal sealed record ProgramTraits(Symptom Symptom, bool IsWrapped, bool IgnoresSigterm);
+internal sealed record ProgramTraits(Symptom Symptom, bool IsWrapped, bool IgnoresSigterm)
+{
+    /// <summary>How long it needs at least until it serves. It may need twice as long.</summary>
+    public TimeSpan StartTime { get; init; }
+
+    public TimeSpan? Lifetime { get; init; }
+}
 
 /// <summary>One run of a program.</summary>
 internal sealed class ModelProgram
@@ -35,6 +41,7 @@ internal sealed class ModelProgram
     public ModelProgram(FleetWorld world, ProgramTraits traits, string value, TimeSpan trial, bool isJob)
     {
         (_world, _traits, Value, Began) = (world, traits, value, world.Now);
+        ReadyAt = Began + (traits.StartTime * world.Pick(1, 1.5, 2));
         if (!FleetWorld.IsBad(value))
         {
             if (isJob) _end = (Began + world.Seconds(0.5, 2), new ChildExit(0));
@@ -42,7 +49,9 @@ internal sealed class ModelProgram
         }
 
         world.Count($"{traits.Symptom}");
-        var delay = traits.Symptom == Symptom.CrashesLate ? trial - FleetWorld.Tick : world.Seconds(0, 0.5);
+        var delay = traits.Symptom == Symptom.CrashesLate
+            ? ReadyAt - Began + (traits.Lifetime ?? trial - FleetWorld.Tick)
+            : world.Seconds(0, 0.5);
 
         // The status is all that a watch knows of its command.
         var isZero = !isJob && (traits.IsWrapped || traits.Symptom == Symptom.ExitsWithZero);
@@ -52,6 +61,12 @@ internal sealed class ModelProgram
     public string Value { get; }
 
     public TimeSpan Began { get; }
+
+    public TimeSpan ReadyAt { get; }
+
+    /// <summary>Whether its health check would succeed.</summary>
+    public bool Serves => _world.Now >= ReadyAt && !IsTerminated && Exit is null
+        && (IsWell || _traits.Symptom == Symptom.CrashesLate);
 
     public bool IsWell => !FleetWorld.IsBad(Value) && !IsTerminated && Exit is null;
 

@@ -28,13 +28,15 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
 
     public bool HasStartLimit { get; init; } = world.Pick(false, true);
 
-    /// <summary>Whether it has --rolling and, unless it is a watch, --check.</summary>
+    /// <summary>Whether it takes turns and has, unless it is a watch, --check.</summary>
     public bool IsRolling { get; init; }
 
     /// <summary>Whether it is a program outside a unit, and no container.</summary>
     public bool KeepsHostName { get; init; }
 
     public string Machine => host;
+
+    public string PidNamespace { get; init; } = "pid:[1]";
 
     /// <summary>Whether its token may not write the key of the turn.</summary>
     public bool IsDenied { get; set; }
@@ -56,6 +58,11 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
 
     /// <summary>The content of its fallback file.</summary>
     public ValueSet? Saved { get; set; }
+
+    public TimeSpan? SavedStartTime { get; set; }
+
+    /// <summary>The values with which its program has started.</summary>
+    public List<string> Starts { get; } = [];
 
     /// <summary>Until then, its host reaches no node.</summary>
     public TimeSpan CutUntil { get; set; }
@@ -125,6 +132,7 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
         var process = new ServiceProcess(
             (ulong)world.Random.NextInt64(), hostName, name, program, (ulong)_bootMs, UptimeMs);
         Processes.Add(IsWatch ? new ModelWatch(world, this, process) : new ModelExec(world, this, process));
+        world.Processes[process.Id] = Processes[^1];
     }
 
     private void OnEnded(ModelKvctl kvctl)

@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
-/// <summary>Deploys and faults among units with --rolling and --check.</summary>
+/// <summary>Deploys and faults among units that take turns, and have a check.</summary>
 /// <remarks>
 /// ONE DOWN: at most one instance is stopped for a change, and has not yet passed a trial.
 /// HALT: a series of bad changes stops at most one running instance.
@@ -15,7 +15,7 @@ internal sealed class RollingRun(FleetWorld world)
     private const string Fatal = "bad-fatal";
 
     private static readonly TimeSpan s_faultsEnd = TimeSpan.FromSeconds(300);
-    private static readonly TimeSpan s_end = s_faultsEnd + TimeSpan.FromSeconds(600);
+    private static readonly TimeSpan s_end = s_faultsEnd + TimeSpan.FromSeconds(1_800);
 
     private readonly List<ModelUnit> _units = [];
 
@@ -53,8 +53,12 @@ internal sealed class RollingRun(FleetWorld world)
         }
     }
 
-    private ModelUnit NewUnit(int number) =>
-        new(world, _hasNamesakes ? "" : "shop.service", _hasNamesakes ? "laptop" : $"host{number}")
+    private ModelUnit NewUnit(int number)
+    {
+        var unit = (Trial: world.Seconds(2, 6), IsWatch: world.Pick(false, false, false, true));
+        var traits = new ProgramTraits(
+            world.Pick(Enum.GetValues<Symptom>()), world.Pick(false, false, true), world.Pick(false, false, true));
+        return new(world, _hasNamesakes ? "" : "shop.service", _hasNamesakes ? "laptop" : $"host{number}")
         {
             IsRolling = true,
             KeepsHostName = true,
@@ -62,7 +66,16 @@ internal sealed class RollingRun(FleetWorld world)
             RestartPause = world.Seconds(0.5, 1),
             HasStartLimit = false,
             HasFallback = _hasNamesakes || world.Pick(false, true, true),
+            PidNamespace = $"pid:[{world.Pick(0, number)}]",
+            Trial = unit.Trial,
+            IsWatch = unit.IsWatch,
+            Traits = unit.IsWatch ? traits : traits with
+            {
+                StartTime = world.Seconds(0, 0, 3, 9),
+                Lifetime = (world.Pick(1, 3) * unit.Trial) - FleetWorld.Tick,
+            },
         };
+    }
 
     private void Step()
     {
@@ -178,7 +191,7 @@ internal sealed class RollingRun(FleetWorld world)
         foreach (var unit in _units) unit.IsEmptied = false;
         AwaitConfirmation();
         Deploy("last");
-        var unlucky = _units.Find(unit => unit is { HasFallback: true, IsWatch: false });
+        var unlucky = _units.Find(unit => !unit.IsWatch);
         while (unlucky is not null && unlucky.Running is not ModelExec { HasAttemptToSpare: true }) Step();
         unlucky?.Running!.Program!.Crash();
         AwaitArrival();

@@ -14,7 +14,7 @@ internal sealed class FallbackModelTests
             using var world = new ServiceWorld(seed, what => count(what, 1));
             new FallbackRun(world).Check();
         },
-        "healthy starts", "starts in an outage", "starts in a restore", "starts without an override", "kept prefixes",
+        "healthy starts", "starts in an outage", "returns after a trial", "starts without an override", "kept prefixes",
         "second attempts", "rejections", "attempts after a rewrite", "repeated saves", "jobs beside a proven file",
         "jobs in an outage", "sure refusals", "other refusals", "new clusters", "Current", "Rejected", "Behind",
         "overrides that are empty again");

@@ -38,7 +38,7 @@ internal sealed class FallbackRun(ServiceWorld world)
         Action[] events =
         [
             Change, Change, Change, Change, Rewrite, Rewrite, Rewrite, DeleteOrExpire, ToggleRefusedKey, Crash,
-            Wait, Wait, Wait, Wait, ToggleOutage, ToggleRestore, ToggleDisk, Restart, RunJob, Refuse, DeleteFile,
+            Wait, Wait, Wait, Wait, ToggleOutage, ToggleDisk, Restart, RunJob, Refuse, DeleteFile,
         ];
         try
         {
@@ -83,7 +83,7 @@ internal sealed class FallbackRun(ServiceWorld world)
         var isSettled = _service is { HasPassedTrial: true, FollowsCluster: true } && _service.Running == world.Values;
         if (!world.IsUp || !world.Records.Remove(key)) return;
         Update();
-        if (!isSettled || world.HasKeys(key.Split('/')[0])) return;
+        if (!isSettled || world.HasKeys(key.Split('/')[0]) || (key[0] == 'h' && !world.HasKeys("env/"))) return;
         if (_service!.FollowsCluster)
         {
             world.Count("overrides that are empty again");
@@ -103,12 +103,6 @@ internal sealed class FallbackRun(ServiceWorld world)
     private void ToggleOutage()
     {
         world.IsUp = !world.IsUp || !OneIn(3);
-        Update();
-    }
-
-    private void ToggleRestore()
-    {
-        world.IsRestoring = !world.IsRestoring && OneIn(4);
         Update();
     }
 
@@ -155,9 +149,8 @@ internal sealed class FallbackRun(ServiceWorld world)
         }
         else if (_service.Supply.Choice is { Saved: { } saved, Wanted: { } wanted })
         {
-            world.Count(world.IsRestoring ? "starts in a restore" : "starts without the first prefix");
-            var emptied = world.HasKeys("env/") ? 1 : 0;
-            wanted.Records[emptied].ShouldBe(saved.Records[emptied]);
+            world.Count("starts without the first prefix");
+            wanted.Records[0].ShouldBe(saved.Records[0]);
         }
     }
 
@@ -229,7 +222,9 @@ internal sealed class FallbackRun(ServiceWorld world)
     private void Step()
     {
         _service?.Step();
-        if (_service is not { HasPassedTrial: true, Running: var proven } || !world.IsUp) return;
+        var proven = _service?.TakeReturn()
+            ?? (_service is { HasPassedTrial: true } && world.IsUp ? _service.Running : null);
+        if (proven is null) return;
         if (_untried is { } untried) _untried = untried with { MayBeOlder = true };
         if (_isProven && proven == (_unsaved ?? _saved)) return;
         if (world.FailsSaves)

@@ -9,12 +9,11 @@ namespace KvStore.Tests.Daemon.Ctl.Services.Model;
 internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
 {
     private readonly ValueChoice _choice = supply.Choice;
-    private TimeSpan _startedAt;
     private bool _isStopping;
     private bool _hasWatch;
 
-    /// <summary>Whether the first current read has accepted an empty host/. Null before.</summary>
-    private bool? _lacksOverrides;
+    /// <summary>The values to which a crash after the trial has led back, until the caller has taken them.</summary>
+    private string? _returned;
 
     /// <summary>The failures with the present values of the cluster. Null if a kept prefix hides which count.</summary>
     private int? _failures = 0;
@@ -32,17 +31,16 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     /// <summary>The variables of the program, while it runs.</summary>
     public string? Running { get; private set; }
 
-    public bool HasPassedTrial => Running is not null && !_isStopping && world.Now - _startedAt >= ServiceWorld.Trial;
+    public bool HasPassedTrial => Running is not null && !_isStopping && _choice.HasPassed;
 
     /// <summary>Whether the rules demand exactly the cluster's values, unless those are rejected.</summary>
-    public bool FollowsCluster =>
-        world.IsUsable && world.HasKeys("env/") && (world.HasKeys("host/") || _lacksOverrides == true);
+    public bool FollowsCluster => world.IsUsable && world.HasKeys("env/");
+
+    public string? TakeReturn() => Interlocked.Exchange(ref _returned, null);
 
     public void OnUpdate()
     {
         _hasWatch |= world.IsUp;
-        if (world is { IsUp: true, IsRestoring: false })
-            _lacksOverrides ??= world.HasKeys("env/") && !world.HasKeys("host/");
         if (!FollowsCluster) (_failures, _values) = (null, null);
         else if (_values is not null && _values != world.Values) (_failures, _isRewritten) = (0, false);
         if (FollowsCluster) _values = world.Values;
@@ -65,7 +63,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         else if (Running != ServiceWorld.TextOf(_choice.Wanted!.Variables))
         {
             _isStopping = true;
-            _choice.OnStopping();
+            _choice.TakeStop(mayRestart: true, "").ShouldNotBeNull();
             Publish();
         }
         else if (_failures is { } failures && IsAttemptDue(failures))
@@ -78,19 +76,30 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     public bool Crash()
     {
         if (Running is null || _isStopping) return true;
-        var hasOthers = _choice.Saved is { } saved && ServiceWorld.TextOf(saved.Variables) != Running;
+        var hadOthers = HasOthers();
         var awaitsAttempt = _choice.Reason?.EndsWith("a second attempt follows", StringComparison.Ordinal) == true;
         var hadPassed = HasPassedTrial;
         _choice.OnStopping();
-        _choice.Standing(world.Now).State.ShouldNotBe(ServiceState.Current);
-        var continues = _choice.OnExit(new ChildExit(1), world.Now);
-        continues.ShouldBe(awaitsAttempt || (hasOthers && !hadPassed));
+        _choice.Standing().State.ShouldNotBe(ServiceState.Current);
+        var continues = _choice.OnExit(new ChildExit(1), world.Now) is null;
+        var hasOthers = HasOthers();
+        if (hasOthers && !hadOthers)
+        {
+            world.Count("returns after a trial");
+            _returned = ServiceWorld.TextOf(_choice.Saved!.Variables);
+        }
+
+        // A failed save does not change the good values in memory, but a stale watch delays that change.
+        if (!(hadPassed && hadOthers)) continues.ShouldBe(awaitsAttempt || hasOthers);
         _hasCopyFailed = !hasOthers;
-        if (hasOthers) CountFailure();
+        if (hasOthers && !awaitsAttempt && Running == _values) CountFailure();
+        else if (hasOthers) (_failures, _failedAt) = (null, world.Now);
         End();
         if (continues) Step();
         return continues;
     }
+
+    private bool HasOthers() => _choice.Saved is { } saved && ServiceWorld.TextOf(saved.Variables) != Running;
 
     private void CountFailure()
     {
@@ -117,7 +126,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     {
         var values = ServiceWorld.TextOf(_choice.Start().Variables);
         Publish();
-        (Running, _startedAt) = (values, world.Now);
+        Running = values;
         _choice.OnRunning(world.Now);
         if (_failures is not (int failures and > 0) || values != world.Values) return;
         world.Count(failures < 2 ? "second attempts" : "attempts after a rewrite");
@@ -128,7 +137,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
     private void Publish()
     {
         world.Publish(supply);
-        var (state, digests, _) = _choice.Standing(world.Now);
+        var (state, digests, _) = _choice.Standing();
         world.Count($"{state}");
         digests.ShouldBe(_hasWatch ? [.. world.Reading.Records.Select(RecordDigest.Of)] : null);
         var isCurrent = HasPassedTrial && Running == world.Values;

@@ -31,8 +31,6 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
 
     public bool IsUp { get; set; } = true;
 
-    public bool IsRestoring { get; set; }
-
     public bool FailsSaves { get; set; }
 
     public UInt128 ClusterId { get; set; } = 1;
@@ -51,7 +49,6 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
 
     public Reading Reading => new(Parts, IsStale: !IsUp, ClusterId)
     {
-        MayBeRestoring = IsRestoring,
         IsWatched = true,
         Digests = [.. Parts.Select(RecordDigest.Of)],
     };
@@ -88,8 +85,8 @@ internal sealed class ServiceWorld(ulong seed, Action<string> count) : TimeProvi
             AskAgain = (id, _) => Task.FromResult(id == ClusterId ? ClusterAnswer.Refused : ClusterAnswer.WrongCluster),
         };
         var choice = new ValueChoice(isJob ? TimeSpan.Zero : Trial, Random);
-        var supply =
-            new ValueSupply(new CommandEnvironment(s_prefixes, [], mapsNames: false), choice, file, pin, _ => { });
+        var supply = new ValueSupply(
+            new CommandEnvironment(s_prefixes, [], mapsNames: false) { Insists = true }, choice, file, pin, _ => { });
         supply.LoadAsync(CancellationToken.None).GetAwaiter().GetResult();
         return supply;
     }
