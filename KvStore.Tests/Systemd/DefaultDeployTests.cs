@@ -29,6 +29,7 @@ internal sealed class DefaultDeployTests
     [SetUp]
     public void Reset()
     {
+        foreach (var host in _fleet.Hosts) host.Run("echo 0 > /srv/start-time");
         _fleet.Reset();
         _before = Operator.Run("kvctl get {shop}/env/MODE --quorum");
     }
@@ -80,8 +81,8 @@ internal sealed class DefaultDeployTests
     public void A_good_change_of_a_program_that_starts_slowly_is_confirmed(int seconds, string wait)
     {
         foreach (var host in _fleet.Hosts) host.Run($"echo {seconds} > /srv/start-time; systemctl restart shop");
+        Await(() => Operator.Try("kvctl services --service shop --min 3 --wait 20s").ExitCode == 0);
         Deploy($"slow{seconds}", wait).ExitCode.ShouldBe(0);
-        foreach (var host in _fleet.Hosts) host.Run("echo 0 > /srv/start-time");
     }
 
     [Test]

@@ -45,7 +45,8 @@ internal sealed class SecretRotationTests
         "curl -fsS http://127.0.0.1:7401/ http://127.0.0.1:7401/status.json http://127.0.0.1:7401/metrics",
         "cat /proc/[0-9]*/cmdline || true",
         "systemctl show shop",
-        "find /tmp /var/tmp /run /root/shop.env -type f -exec cat {} + || true",
+        "find /tmp /var/tmp /run -type f -exec cat {} + || true",
+        "grep DB_PASSWORD /root/shop.env",
     ];
 
     private readonly HowTo _page = new("store-secrets.md");

@@ -15,6 +15,8 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
     private const int PageBytes = 128 << 10;
     private const int LongestPauseMs = 500;
 
+    private static readonly TimeSpan s_probePause = TimeSpan.FromSeconds(1);
+
     /// <summary>Runs each step, and may repeat one that has failed. A step fails after the client's timeout.</summary>
     public Func<Func<Task>, CancellationToken, Task> Retry { get; init; } = (step, _) => step();
 
@@ -58,15 +60,29 @@ internal sealed class MomentScan(KvClient client, ListingMemory memory)
 
         // A listing would wait for its whole timeout, and a page notices an outage at once.
         var probe = ranges[0] with { Consistency = ReadConsistency.Local, KeysOnly = true, LimitRecords = 1 };
-        if ((await PageAsync(probe, cancellation).ConfigureAwait(false)).Achieved == ReadConsistency.Nearest)
-            return null;
+        using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        Task<IEnumerable<ScanRecord>[]>? listing = null;
         try
         {
-            return await RunAsync(ranges, (step, _) => step(), cancellation).ConfigureAwait(false);
+            while (listing is not { IsCompleted: true })
+            {
+                if ((await PageAsync(probe, cancellation).ConfigureAwait(false)).Achieved == ReadConsistency.Nearest)
+                    return null;
+                listing ??= RunAsync(ranges, (step, _) => step(), abandoned.Token);
+                await ((Task)listing).WaitAsync(s_probePause, cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            return await listing.ConfigureAwait(false);
         }
         catch (KvException outage) when (outage.Code.IsRetryable() && outage.Code != KvError.Overloaded)
         {
             return null;
+        }
+        finally
+        {
+            await abandoned.CancelAsync().ConfigureAwait(false);
+            if (listing is Task ending) await ending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -52,7 +52,8 @@ internal sealed class ServiceOutageTests
         string[] count = ["--timeout", "1h", "scan", "{t}/", "--count"];
         Eventually.Holds(() => cluster.Operate("cluster", "status").ExitCode == 0);
         foreach (var node in cluster.Nodes.Skip(1)) node.Stop();
-        Eventually.Holds(() => Kvctl.Run(cluster.Endpoints, [.. count, "--local"]).Out == "12000\n");
+        using var scan = BackgroundProcess.Kvctl(cluster.Endpoints, [.. count, "--local"]);
+        scan.End().Out.ShouldBe("12000\n");
     }
 
     [Test]
